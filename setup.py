@@ -16,7 +16,7 @@ from setuptools.command.build_py import build_py
 from distutils.command.build_scripts import build_scripts  # isort: skip - provided by setuptools
 
 sys.path.insert(0, str(Path(__file__).parent))
-from host.commands import CARRIED_OUT, COMMANDS
+from host.commands import COMMANDS, WARM_TOOLS
 from ipc.version import BUILD
 
 SCRIPT, SHELL, C = "crmsh/warm/pacekeeper", "crmsh/warm/launcher.sh", "crmsh/warm/launcher.c"
@@ -50,7 +50,7 @@ class Commands(build_scripts):
         program = Path(self.get_finalized_command("build").build_temp) / "launcher"
         self.is_compiled = compile_launcher(program)
         if self.is_compiled:
-            for name in CARRIED_OUT:
+            for name in WARM_TOOLS:
                 shutil.copy(program, directory / name)
 
     def get_source_files(self) -> list[str]:

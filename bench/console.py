@@ -33,21 +33,21 @@ from bench.generated import mixed
 from cib.document import Document
 from cib.patches.patch import Create, Patch
 from console.answers.overview import overview
-from console.document_source import Contact, Outlined, Reading
-from console.page_thread import Engine
-from console.picture import Watcher
+from console.document_source import ConnectionStatus, LoadedCib, Outlined
+from console.page_thread import PageThread
+from console.picture import SnapshotCache
 from console.web.application import application
 from console.web.guard import RequestGuard
-from console.web.own_login import ENTER, OwnAuthenticator
+from console.web.own_login import ENTER, LocalAuthenticator
 from crmd.messages import AskOutline, Outline
 from crmd.serving.outline import outline
-from manage.status.followed_document import FollowedDocument
-from manage.status.live_parts import LiveParts
-from manage.status.recent_news import RecentNews
-from pengine.collector import paused_collector
+from manage.status.followed_document import IncrementalState
+from manage.status.live_parts import ControllerStatus
+from manage.status.recent_news import RecentEvents
+from pengine.collector import paused_gc
 from pengine.explain.service_values import Service
 from pengine.explain.services import services
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
@@ -92,24 +92,24 @@ class Cluster:
     backend = None
 
     def __init__(self, document: bytes) -> None:
-        self._followed = FollowedDocument(document, zone_here())
-        self._news = RecentNews()
+        self._followed = IncrementalState(document, process_zone())
+        self._news = RecentEvents()
         self._news.names = self._followed.names()
         self._changes = 0
 
     @property
-    def contact(self) -> Contact:
+    def contact(self) -> ConnectionStatus:
         """The state of the simulated connection."""
-        return Contact("node1", NOW, is_lost=False, state=f"x-{self._changes}", news=self._news.latest(NOW))
+        return ConnectionStatus("node1", NOW, is_lost=False, state=f"x-{self._changes}", news=self._news.latest(NOW))
 
-    def read(self, known: Reading | None) -> Reading:
+    def read(self, known: LoadedCib | None) -> LoadedCib:
         """Return the current cluster state, reusing `known` if nothing has changed."""
         if known is not None and known.name == str(self._changes):
             return known
-        followed, live = self._followed, LiveParts([], [])
+        followed, live = self._followed, ControllerStatus([], [])
         decide = followed.decide if known is not None else None
-        return Reading(
-            followed.document, str(self._changes), NOW, zone_here(), live=live, state=followed.state, decide=decide
+        return LoadedCib(
+            followed.document, str(self._changes), NOW, process_zone(), live=live, state=followed.state, decide=decide
         )
 
     def failure(self) -> bytes:
@@ -126,11 +126,11 @@ class Cluster:
 
     def take(self, patch: bytes) -> None:
         """Extract notifications from a patch, as the console does on receipt."""
-        self._news.take(patch, NOW)
+        self._news.record_patch(patch, NOW)
 
     def apply(self, patch: bytes) -> None:
         """Apply a patch to the console's copy of the CIB."""
-        self._followed.take(Patch.from_xml(patch))
+        self._followed.apply_patch(Patch.from_xml(patch))
         self._changes += 1
 
 
@@ -139,10 +139,10 @@ def _measure(document: bytes) -> list[float]:
     reading = _spent(lambda: _read(document))
     begun = time.process_time()
     cluster = Cluster(document)
-    watcher = Watcher(cluster)
+    watcher = SnapshotCache(cluster)
     words: list[str] = []
-    entrance = OwnAuthenticator(watcher, "bench", words.append)
-    browser = TestClient(RequestGuard(application(Engine()), [_HOST], entrance), f"http://{_HOST}")
+    entrance = LocalAuthenticator(watcher, "bench", words.append)
+    browser = TestClient(RequestGuard(application(PageThread()), [_HOST], entrance), f"http://{_HOST}")
     assert browser.get(f"{ENTER}{words[-1]}").status_code == 200
     first = (time.process_time() - begun) * 1000
     cluster.apply(cluster.failure())
@@ -152,7 +152,7 @@ def _measure(document: bytes) -> list[float]:
 
     def status() -> None:
         cluster.apply(patch)
-        msgspec.json.encode(overview(watcher.picture()))
+        msgspec.json.encode(overview(watcher.snapshot()))
 
     after = _spent(status)
     now, again = (_spent(lambda: browser.get("/")) for _ in range(2))
@@ -162,9 +162,9 @@ def _measure(document: bytes) -> list[float]:
 
 
 def _outlined(nodes: int, primitives: int, situation: str) -> list[str]:
-    with paused_collector():
+    with paused_gc():
         document = Document.from_bytes(mixed(nodes, primitives, situation, fencing=True).encode())
-        cluster = read_cluster(unpack(document, zone_here()), NOW)
+        cluster = read_cluster(unpack(document, process_zone()), NOW)
         seen = Seen("0.1.1", tuple(services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)))
     answers: list[Outline] = []
     controller = _spent(lambda: answers.append(outline(AskOutline(1), document, seen)))
@@ -176,15 +176,20 @@ def _outlined(nodes: int, primitives: int, situation: str) -> list[str]:
 
 
 def _first_page(told: Outline) -> tuple[float, float, float]:
-    def read(known: Reading | None) -> Reading:
+    def read(known: LoadedCib | None) -> LoadedCib:
         outlined = Outlined(msgspec.msgpack.decode(told.services, type=list[Service]), told.state)
-        return Reading(
-            Document.from_bytes(told.xml), "node1", NOW, zone_here(), live=LiveParts([], []), outlined=outlined
+        return LoadedCib(
+            Document.from_bytes(told.xml),
+            "node1",
+            NOW,
+            process_zone(),
+            live=ControllerStatus([], []),
+            outlined=outlined,
         )
 
     begun, words = time.process_time(), list[str]()
-    entrance = OwnAuthenticator(Watcher(Cluster(told.xml), read), "bench", words.append)
-    page = TestClient(RequestGuard(application(Engine()), [_HOST], entrance), f"http://{_HOST}").get(
+    entrance = LocalAuthenticator(SnapshotCache(Cluster(told.xml), read), "bench", words.append)
+    page = TestClient(RequestGuard(application(PageThread()), [_HOST], entrance), f"http://{_HOST}").get(
         f"{ENTER}{words[-1]}"
     )
     assert page.status_code == 200
@@ -193,8 +198,8 @@ def _first_page(told: Outline) -> tuple[float, float, float]:
 
 
 def _read(document: bytes) -> None:
-    with paused_collector():
-        read_cluster(unpack(Document.from_bytes(document), zone_here()), NOW)
+    with paused_gc():
+        read_cluster(unpack(Document.from_bytes(document), process_zone()), NOW)
 
 
 def _spent(work: Callable[[], object]) -> float:

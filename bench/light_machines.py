@@ -34,7 +34,7 @@ from lrmd.messages import (
     ResourceTable,
 )
 from remoted.events import EndLink, Event, FromMember, LifeBegan, MemberGone, ToMember
-from remoted.listener import Heard, MemberListener, bind
+from remoted.listener import IncomingMessage, MemberListener, bind
 from remoted.machine import RemoteMachine
 
 READY = "all listen"
@@ -89,18 +89,18 @@ class LightMachine:
     def __init__(self) -> None:
         self._core = RemoteMachine()
         self._executor = InstantExecutor()
-        self._links: dict[int, LinkStream[Heard]] = {}
+        self._links: dict[int, LinkStream[IncomingMessage]] = {}
         self._numbers = itertools.count(1)
         self._handle(LifeBegan(1))
         self._handle(ExecutorConnected())
 
-    def linked(self, stream: LinkStream[Heard]) -> None:
+    def linked(self, stream: LinkStream[IncomingMessage]) -> None:
         """Start serving an authenticated member's connection."""
         link = next(self._numbers)
         self._links[link] = stream
         stream.begin(partial(self._heard, link), lambda _reason: self._handle(MemberGone(link)))
 
-    def _heard(self, link: int, message: Heard) -> None:
+    def _heard(self, link: int, message: IncomingMessage) -> None:
         if not isinstance(message, ToolBytes | Secrets | Trust | Inspect):
             self._handle(FromMember(link, message))
 

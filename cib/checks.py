@@ -14,17 +14,17 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
 from cib.catalogue.problems import problem
 from cib.catalogue.resource_meta import META_BY_NAME
-from cib.catalogue.runners import sentence, why_not_run
+from cib.catalogue.runners import not_run_message, why_not_run
 from cib.checking.bundle_storage import check_bundle_storage
 from cib.checking.placement import check_placement
-from cib.checking.start_loops import described, start_loops
+from cib.checking.start_loops import describe_loop, ordering_loops
 from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.tree.name_values import BOOTSTRAP_OPTIONS
-from cib.tree.schema_versions import is_former
+from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element, elements, name_of
-from cib.upgrade.present_form import present_form
+from cib.upgrade.present_form import upgrade_in_memory
 from cib.values.dates import parse_instant
 from cib.values.posix_pattern import posix_pattern
 from cib.values.posix_syntax import PatternError
@@ -44,9 +44,9 @@ def check(document: Document) -> tuple[Report, ...]:
     A document with an old schema is upgraded in memory first. If that fails, the upgrade errors are returned.
     """
     changes: tuple[Report, ...] = ()
-    if is_former(document.root.get("validate-with", "")):
+    if is_legacy_schema(document.root.get("validate-with", "")):
         try:
-            root, changes = present_form(document.root)
+            root, changes = upgrade_in_memory(document.root)
         except SchemaError as error:
             return (Report("schema.former", "error", error.text, "cib"), *error.reports)
         document = document if root is document.root else Document(root)
@@ -219,7 +219,10 @@ def _check_votes(document: Document) -> Iterable[Report]:
 
 def _not_run(element: Element, name: str, why: str) -> Report:
     return _report(
-        "resource.not-run", "warning", f"{sentence(name, why)}. Resources that depend on it will not start", element
+        "resource.not-run",
+        "warning",
+        f"{not_run_message(name, why)}. Resources that depend on it will not start",
+        element,
     )
 
 
@@ -303,9 +306,9 @@ def _check_constraints(document: Document) -> Iterable[Report]:
             yield from _check_location_rules(constraint)
     resources_section = document.section("resources")
     for loop in (
-        start_loops(resources_section, section, document.section("tags")) if resources_section is not None else ()
+        ordering_loops(resources_section, section, document.section("tags")) if resources_section is not None else ()
     ):
-        report = _report("constraint.loop", "warning", described(loop), loop[0].cause)
+        report = _report("constraint.loop", "warning", describe_loop(loop), loop[0].cause)
         yield replace(report, resources=tuple(name for wait in loop for name in (wait.resource, wait.then[0])))
 
 

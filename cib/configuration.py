@@ -15,7 +15,7 @@ from typing import Literal
 import msgspec
 
 from cib.catalogue.former_names import CLUSTER_NAMES, CLUSTER_NAMES_OF_3, fencing_parameter
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 from cib.document import Document
 from cib.tree.name_values import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element, elements, finder, name_of
@@ -86,7 +86,7 @@ def cluster_options(document: Document) -> ClusterOptions:
     values: dict[str, str] = {}
     for name, value in found.items():
         values.setdefault(_FORMER_NAMES.get(name, name), value)
-    options = OptionsInForce(values)
+    options = EffectiveOptions(values)
     return ClusterOptions(
         values=values,
         fencing_reaction=options.word("fencing-reaction"),
@@ -115,7 +115,7 @@ def cluster_options(document: Document) -> ClusterOptions:
     )
 
 
-def _watchdog_timeout_ms(options: OptionsInForce) -> int:
+def _watchdog_timeout_ms(options: EffectiveOptions) -> int:
     number = leading_integer(options.text("fencing-watchdog-timeout"))
     return WATCHDOG_DECIDES if number is not None and number < 0 else options.milliseconds("fencing-watchdog-timeout")
 
@@ -200,7 +200,7 @@ def node_name(document: Document, name: str) -> str:
     return next((uname for uname, _ in listed if uname.lower() == name.lower()), name)
 
 
-def kept_node_number(document: Document) -> int:
+def recorded_node_number(document: Document) -> int:
     """Return the highest assigned node id as recorded in `last-node-id`, or 0."""
     return node_number(cluster_options(document).values.get(LAST_NODE_ID, ""))
 
@@ -209,7 +209,7 @@ def highest_node_number(document: Document) -> int:
     """Return the highest numeric id of any current or former node."""
     sections = [document.section(name) for name in ("nodes", "status")]
     present = [node_number(node.get("id", "")) for section in sections if section is not None for node in section]
-    return max([kept_node_number(document), *present])
+    return max([recorded_node_number(document), *present])
 
 
 def node_number(text: str) -> int:

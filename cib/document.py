@@ -39,7 +39,8 @@ class Document(Tree):
         return serialise(self.root)
 
     def to_compact_disk_bytes(self, configuration: bytes | None = None) -> bytes:
-        """Return the content of `to_disk_bytes` on one line, which is twice as fast. `laid_out` indents the result.
+        """Return the content of `to_disk_bytes` on one line, which is twice as fast. `pretty_printed` indents the
+        result.
 
         Pass the serialised `configuration` element if it is already available.
         """
@@ -115,7 +116,7 @@ class Document(Tree):
     def apply(self, patch: Patch) -> None:
         """Apply a patch and clear the undo journal. On `PatchError` or `OldDataError`, nothing is changed."""
         apply_patch(self, patch)
-        self.forget_journal()
+        self.clear_journal()
 
 
 @lru_cache(256)
@@ -129,7 +130,7 @@ def _first(parent: Element, name: str) -> Element | None:
     return next(parent.iterchildren(name), None)
 
 
-def laid_out(data: bytes) -> bytes:
+def pretty_printed(data: bytes) -> bytes:
     """Convert a one-line document to Pacemaker's indented file format."""
     return Document.from_bytes(data).to_bytes()
 

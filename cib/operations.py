@@ -12,10 +12,10 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from cib.access.carry_over import edit_as_seen
+from cib.access.carry_over import edit_filtered_copy
 from cib.access.changes import check_changes
 from cib.access.lists import Access, Subject, access_for
-from cib.access.reports import told_to
+from cib.access.reports import filter_error
 from cib.document import Document
 from cib.editing import edits
 from cib.editing.query import query
@@ -72,7 +72,7 @@ def apply_requests(
     mark = document.mark()
     results = perform(document, requests, origin=origin, validator=validator, keep_status=keep_status, subject=subject)
     patch = seal(document, mark, source)
-    document.forget_journal()
+    document.clear_journal()
     return Applied(patch, results)
 
 
@@ -105,7 +105,7 @@ def perform(
     except CibError as error:
         document.undo_to(mark)
         if isinstance(error, SchemaError) and subject is not None:
-            error = told_to(subject, document, requests, error)
+            error = filter_error(subject, document, requests, error)
         if len(requests) > 1:
             which = f"request {len(results) + 1} of {len(requests)} ({requests[len(results)].op})"
             error.details = (f"{which} was rejected, so none of the requests was applied", *error.details)
@@ -147,7 +147,7 @@ def _perform_one(
     before = document.version
     whole, told = False, b""
     if access is not None and limited:
-        refuse_errors(edit_as_seen(access, document, request, lambda seen: _edit(seen, request, keep_status)))
+        refuse_errors(edit_filtered_copy(access, document, request, lambda seen: _edit(seen, request, keep_status)))
     elif request.op == "upgrade":
         told = edits.upgrade(document)
     else:
@@ -162,8 +162,10 @@ def _perform_one(
     if after.configuration < before.configuration:
         raise OldDataError(f"the change would lower the CIB version from {before} to {after}")
     touched = {_section_of(document, entry) for entry in entries}
-    configuration = "configuration" in touched or ("cib" in touched and _changes_kept_attributes(document, entries))
-    _count_up(document, configuration=configuration)
+    configuration = "configuration" in touched or (
+        "cib" in touched and _changes_persistent_attributes(document, entries)
+    )
+    _increment_version(document, configuration=configuration)
     if configuration and origin is not None and origin.written:
         _record_origin(document, origin)
     if validator is not None and touched - {"status"}:
@@ -216,7 +218,7 @@ def _section_of(document: Document, entry: JournalEntry) -> str:
     return "cib" if below is document.root else str(below.tag)
 
 
-def _changes_kept_attributes(document: Document, entries: Sequence[JournalEntry]) -> bool:
+def _changes_persistent_attributes(document: Document, entries: Sequence[JournalEntry]) -> bool:
     """Return whether configuration attributes of `cib`, such as `validate-with` or `remote-tls-port`, changed.
 
     Pacemaker treats these changes as status updates, which are not written to disk, so a restart can lose them. The
@@ -225,14 +227,14 @@ def _changes_kept_attributes(document: Document, entries: Sequence[JournalEntry]
     root = document.root
     of_root = (entry.before for entry in entries if isinstance(entry, AttributesChanged) and entry.element is root)
     before = next(of_root, None)
-    return before is not None and _kept(before) != _kept(attributes_of(root))
+    return before is not None and _persistent(before) != _persistent(attributes_of(root))
 
 
-def _kept(attributes: Attributes) -> dict[str, str]:
+def _persistent(attributes: Attributes) -> dict[str, str]:
     return {name: value for name, value in attributes if name not in VOLATILE and name not in VERSION_ATTRIBUTES}
 
 
-def _count_up(document: Document, *, configuration: bool) -> None:
+def _increment_version(document: Document, *, configuration: bool) -> None:
     version = document.version
     if configuration:
         numbers: dict[str, str | None] = {"epoch": str(version.epoch + 1), "num_updates": "0"}

@@ -41,7 +41,7 @@ from cib.replication.apart import (
     PatchCopy,
     ReadDocument,
     TriedOut,
-    is_about_configuration,
+    changes_only_configuration,
     read_document,
 )
 from cib.replication.dry_run import WriteConditions
@@ -64,8 +64,8 @@ from cib.replication.events import (
     WriteDone,
 )
 from cib.replication.history import HistoryPoint, Stamp
-from cib.replication.holding import Holding, ReplicaSettings
-from cib.replication.open_writes import OpenWrites, Waiting
+from cib.replication.holding import ReplicaSettings, ReplicaState
+from cib.replication.open_writes import PendingWrite, PendingWrites
 from cib.replication.parts import ConfigurationParts
 from cib.replication.persister import RETRY_TIMER, Persister
 from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
@@ -85,7 +85,7 @@ EARLY_MAX = 64
 On overflow, a snapshot is requested.
 """
 
-LATER_MAX = 1024
+DEFERRED_MAX = 1024
 """The number of DC messages buffered while a snapshot is parsed. On overflow, a new snapshot is requested."""
 
 _NOT_KNOWN = "it is not known whether the change was or will be applied. Check the CIB before you retry"
@@ -93,7 +93,7 @@ _NOT_KNOWN = "it is not known whether the change was or will be applied. Check t
 _FromDc = Announce | Update | Snapshot
 
 
-class _Reading(msgspec.Struct, frozen=True):
+class _BackgroundLoad(msgspec.Struct, frozen=True):
     """A snapshot or large patch that is being processed in the background, and the DC messages deferred meanwhile."""
 
     token: int
@@ -123,16 +123,16 @@ class Replica:
         # Fill the caches now, so that a large configuration does not delay the first event.
         parts.digest()
         parts.is_valid()
-        self._holding = Holding(parts, point, validator)
+        self._holding = ReplicaState(parts, point, validator)
         self._persister = Persister(point if kept else None, settings)
-        self._outbox = OpenWrites(settings.node, settings.incarnation, settings.deadline_ms)
+        self._outbox = PendingWrites(settings.node, settings.incarnation, settings.deadline_ms)
         self._role = RoleChanged("none")
         self._sequencer: Sequencer | None = None
         self._in_step = False
         self._has_passed_on = False
         """Whether this replica may have sent writes to the DC of the current term."""
         self._early: list[tuple[str, _FromDc]] = []
-        self._reading: _Reading | None = None
+        self._reading: _BackgroundLoad | None = None
 
     @property
     def document(self) -> Document:
@@ -155,7 +155,7 @@ class Replica:
         return self._persister.failure
 
     @property
-    def in_step(self) -> bool:
+    def in_sync(self) -> bool:
         """Whether the document is synchronised with the DC's."""
         return self._in_step
 
@@ -217,13 +217,13 @@ class Replica:
         if same_term and role.role != "none":
             self._role = role
             return self._sequencer.role_changed(role, now) if self._sequencer is not None else []
-        effects = self._end_following(now)
+        effects = self._finish_background_patches(now)
         self._role = role
         return [*effects, *self._new_term(role, now)]
 
     def _new_term(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         if self._has_passed_on:
-            self._outbox.doubt_all()
+            self._outbox.mark_outcomes_unknown()
         self._sequencer = None
         self._in_step = self._has_passed_on = False
         if role.role == "dc":
@@ -235,12 +235,12 @@ class Replica:
 
     def _become_sequencer(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         self._in_step = self._has_passed_on = True
-        self._outbox.go_past(self._holding.last_write_of(self._settings.node))
+        self._outbox.advance_incarnation(self._holding.last_write_of(self._settings.node))
         self._sequencer = Sequencer(self._settings, self._holding, self._persister, role)
         effects = self._sequencer.start(now)
         effects.append(InStep(role.view, role.round, self._holding.version))
         for forward in self._outbox.outstanding():
-            effects += self._sequencer.offer(forward, now)
+            effects += self._sequencer.submit(forward, now)
         return effects
 
     def _follow(self, now: Milliseconds) -> list[Effect]:
@@ -250,7 +250,7 @@ class Replica:
         for sender, message in early:
             effects += self._message(sender, message, now)
         if len(early) >= EARLY_MAX and not self._in_step:
-            effects += self._need()
+            effects += self._request_snapshot()
         return effects
 
     @property
@@ -268,15 +268,15 @@ class Replica:
                 # missed that patch, it sends the write again after synchronising.
                 if not self._in_step or sender != self._role.dc:
                     return []
-                return self._hear_later(message, now) if self._is_following else self._decided(message)
+                return self._defer(message, now) if self._is_patching_in_background else self._decided(message)
             case Forward():
-                return self._sequencer.offer(message, now) if self._sequencer is not None else []
+                return self._sequencer.submit(message, now) if self._sequencer is not None else []
             case Need():
-                return self._sequencer.need(sender, message) if self._sequencer is not None else []
+                return self._sequencer.send_snapshot(sender, message) if self._sequencer is not None else []
             case Kept():
-                return self._sequencer.kept(sender, message, now) if self._sequencer is not None else []
+                return self._sequencer.on_stored(sender, message, now) if self._sequencer is not None else []
             case NotKept():
-                return self._sequencer.not_kept(sender, message, now) if self._sequencer is not None else []
+                return self._sequencer.on_store_failed(sender, message, now) if self._sequencer is not None else []
             case _:
                 assert_never(message)
 
@@ -290,14 +290,14 @@ class Replica:
         if sender != self._role.dc:
             return [_stale(sender, message)]
         if self._reading is not None and not isinstance(message, Snapshot):
-            return self._hear_later(message, now)
+            return self._defer(message, now)
         match message:
             case Announce():
                 return self._announced(message, now)
             case Update():
                 return self._updated(message, now)
             case Snapshot():
-                return self._taken(message, now)
+                return self._on_snapshot(message, now)
             case _:
                 assert_never(message)
 
@@ -305,18 +305,18 @@ class Replica:
         same = message.point.version == self._holding.version and message.digest == self.document.digest()
         if not same or message.point.digest != self._holding.point.digest:
             self._in_step = False
-            return [*self._need(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
-        return self._now_in_step(message.point, now)
+            return [*self._request_snapshot(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+        return self._become_synchronised(message.point, now)
 
-    def _now_in_step(self, point: HistoryPoint, now: Milliseconds) -> list[Effect]:
+    def _become_synchronised(self, point: HistoryPoint, now: Milliseconds) -> list[Effect]:
         """Mark the replica as synchronised, report its disk state to the DC, and forward the pending writes."""
         self._holding.point = point
         self._in_step = self._has_passed_on = True
-        self._outbox.go_past(self._holding.last_write_of(self._settings.node))
+        self._outbox.advance_incarnation(self._holding.last_write_of(self._settings.node))
         effects: list[Effect] = [InStep(self._role.view, self._role.round, self._holding.version)]
         kept = self._persister.kept
         if kept is None or (kept.stamp, kept.confirmed, kept.digest) != (point.stamp, point.confirmed, point.digest):
-            effects += self._persister.keep(self._holding.parts, point, None)
+            effects += self._persister.persist(self._holding.parts, point, None)
         else:
             effects += self._disk_changed(now)
         return effects + [SendTo((self._role.dc,), forward) for forward in self._outbox.outstanding()]
@@ -325,35 +325,35 @@ class Replica:
         if not self._in_step:
             return []
         patch, holding = message.patch, self._holding
-        if patch.size >= self._settings.try_from and is_about_configuration(patch) and self.document.is_regular:
-            self._reading = _Reading(holding.next_token(), message, [])
+        if patch.size >= self._settings.try_from and changes_only_configuration(patch) and self.document.is_regular:
+            self._reading = _BackgroundLoad(holding.next_token(), message, [])
             return [PatchCopy(self._reading.token, holding.parts.text(), holding.version.num_updates, patch)]
         return self._follow_update(message, None, now)
 
     def _follow_update(self, message: Update, applied: ConfigurationParts | None, now: Milliseconds) -> list[Effect]:
         """Apply the DC's patch, or install `applied`, a copy that was patched in the background."""
         try:
-            self._holding.follow(message, self._role.members, applied)
+            self._holding.apply_update(message, self._role.members, applied)
         except (PatchError, OldDataError) as error:
-            return self._out_of_step(error, now)
+            return self._handle_mismatch(error, now)
         effects: list[Effect] = []
         if message.configuration_digest:
-            effects += self._persister.keep(self._holding.parts, self.point, message.patch)
+            effects += self._persister.persist(self._holding.parts, self.point, message.patch)
         return [*effects, Changed(message.patch, self._holding.version)]
 
-    def _out_of_step(self, error: PatchError | OldDataError, now: Milliseconds) -> list[Effect]:
+    def _handle_mismatch(self, error: PatchError | OldDataError, now: Milliseconds) -> list[Effect]:
         """Handle a patch that does not apply: save the document as a conflicting copy and request a snapshot.
 
         This should never happen, because documents with the same version must be identical.
         """
         self._in_step = False
         effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not apply: {error.text}"))
-        return [*effects, *self._need(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+        return [*effects, *self._request_snapshot(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
 
-    def _need(self) -> list[Effect]:
+    def _request_snapshot(self) -> list[Effect]:
         return [SendTo((self._role.dc,), Need(self._stamp, self._holding.version))]
 
-    def _taken(self, message: Snapshot, now: Milliseconds) -> list[Effect]:
+    def _on_snapshot(self, message: Snapshot, now: Milliseconds) -> list[Effect]:
         return [] if self._in_step else self._read(message, now)
 
     def _adopt(self, event: Adopt, now: Milliseconds) -> list[Effect]:
@@ -367,30 +367,30 @@ class Replica:
         self._reading = None
         data = bringer.document
         if len(data) >= self._settings.apart_from:
-            self._reading = _Reading(self._holding.next_token(), bringer, [])
+            self._reading = _BackgroundLoad(self._holding.next_token(), bringer, [])
             return [ReadDocument(self._reading.token, data)]
         try:
-            return self._take(bringer, read_document(data), now)
+            return self._install_document(bringer, read_document(data), now)
         except ParseError as error:
             return self._unreadable(bringer, error.text, now)
 
     @property
-    def _is_following(self) -> bool:
+    def _is_patching_in_background(self) -> bool:
         """Whether a patch from the DC is being applied in the background."""
         return self._reading is not None and isinstance(self._reading.bringer, Update)
 
-    def _hear_later(self, message: Announce | Update | Decided, now: Milliseconds) -> list[Effect]:
+    def _defer(self, message: Announce | Update | Decided, now: Milliseconds) -> list[Effect]:
         """Defer a message from the DC until the background work has finished."""
         assert self._reading is not None
-        if len(self._reading.later) < LATER_MAX:
+        if len(self._reading.later) < DEFERRED_MAX:
             self._reading.later.append(message)
             return []
-        if self._is_following:
-            return [*self._end_following(now), *self._message(self._role.dc, message, now)]
+        if self._is_patching_in_background:
+            return [*self._finish_background_patches(now), *self._message(self._role.dc, message, now)]
         self._reading = None
-        return self._need()
+        return self._request_snapshot()
 
-    def _end_following(self, now: Milliseconds) -> list[Effect]:
+    def _finish_background_patches(self, now: Milliseconds) -> list[Effect]:
         """Stop waiting for background work, and apply any pending patch and deferred messages synchronously.
 
         This can be slow, but updates from the DC must not be lost.
@@ -400,10 +400,10 @@ class Replica:
             self._reading = None
             if isinstance(reading.bringer, Update):
                 effects += self._follow_update(reading.bringer, None, now)
-                effects += self._hear(reading.later, now)
+                effects += self._process_deferred(reading.later, now)
         return effects
 
-    def _hear(self, messages: list[Announce | Update | Decided], now: Milliseconds) -> list[Effect]:
+    def _process_deferred(self, messages: list[Announce | Update | Decided], now: Milliseconds) -> list[Effect]:
         """Process the DC's messages that were deferred during background work."""
         return [effect for message in messages for effect in self._message(self._role.dc, message, now)]
 
@@ -418,16 +418,18 @@ class Replica:
         elif result.parts is None:
             return self._unreadable(reading.bringer, result.problem, now)
         else:
-            effects = self._take(reading.bringer, result.parts, now)
-        return effects + self._hear(reading.later, now)
+            effects = self._install_document(reading.bringer, result.parts, now)
+        return effects + self._process_deferred(reading.later, now)
 
-    def _take(self, bringer: Snapshot | Adopt, parts: ConfigurationParts, now: Milliseconds) -> list[Effect]:
+    def _install_document(
+        self, bringer: Snapshot | Adopt, parts: ConfigurationParts, now: Milliseconds
+    ) -> list[Effect]:
         if isinstance(bringer, Snapshot):
-            taken = self._holding.take(parts, bringer.point, bringer.settled)
-            return [*taken, *self._now_in_step(self._holding.point, now)]
-        taken = self._holding.take(parts, bringer.point, bringer.settled, count_past=True)
+            taken = self._holding.replace_document(parts, bringer.point, bringer.settled)
+            return [*taken, *self._become_synchronised(self._holding.point, now)]
+        taken = self._holding.replace_document(parts, bringer.point, bringer.settled, count_past=True)
         self._in_step = False
-        return [*taken, *self._persister.keep(self._holding.parts, self.point, None), AdoptionEnded(ok=True)]
+        return [*taken, *self._persister.persist(self._holding.parts, self.point, None), AdoptionEnded(ok=True)]
 
     def _unreadable(self, bringer: Snapshot | Adopt, problem: str, now: Milliseconds) -> list[Effect]:
         if isinstance(bringer, Snapshot):
@@ -453,7 +455,7 @@ class Replica:
                 SetTimer(RESEND_TIMER, Milliseconds(now + self._settings.resend_ms)),
             ]
         if self._sequencer is not None:
-            return [*effects, *self._sequencer.offer(forward, now)]
+            return [*effects, *self._sequencer.submit(forward, now)]
         if self._in_step:
             effects.append(SendTo((self._role.dc,), forward))
         return effects
@@ -490,13 +492,13 @@ class Replica:
         if name == GATHER_TIMER:
             return self._sequencer.gathered(now) if self._sequencer is not None else []
         if name == GROUP_TIMER:
-            return self._sequencer.group_over(now) if self._sequencer is not None else []
+            return self._sequencer.end_grouping(now) if self._sequencer is not None else []
         if name == RETRY_TIMER:
             return list(self._persister.retry(self._holding.parts, self.point))
         if name == NEED_TIMER:
             if self._in_step or self._role.role != "member":
                 return []
-            needed = self._need() if self._reading is None else []
+            needed = self._request_snapshot() if self._reading is None else []
             return [*needed, SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
         if name == RESEND_TIMER:
             return self._resend(now)
@@ -518,7 +520,7 @@ class Replica:
         deadline = self._outbox.next_deadline()
         return effects if deadline is None else [*effects, SetTimer(DEADLINE_TIMER, deadline)]
 
-    def _unanswered(self, waiting: Waiting) -> WriteDone:
+    def _unanswered(self, waiting: PendingWrite) -> WriteDone:
         seconds = self._settings.deadline_ms // 1000
         why = f"the DC ({self._role.dc}) did not answer" if self._role.dc else "no DC was elected"
         text = f"{why} within {seconds} s; {_NOT_KNOWN}"

@@ -14,7 +14,7 @@ from cib.document import Document
 from cib.grammar.explain import explain
 from cib.grammar.integrity import integrity
 from cib.grammar.relax_ng import cib_grammar
-from cib.tree.schema_versions import NONE, is_former, schema_names
+from cib.tree.schema_versions import NONE, is_legacy_schema, schema_names
 from cib.tree.xml import Element, RelaxNg, shell_of
 from cib.values.reports import Report
 
@@ -86,7 +86,7 @@ def has_former_options(root: Element) -> bool:
 
     An older document that also conforms to schema 3.0 has none.
     """
-    return is_former(root.get("validate-with", "")) and not conforms(_without_status(root), "pacemaker-3.0")
+    return is_legacy_schema(root.get("validate-with", "")) and not conforms(_without_status(root), "pacemaker-3.0")
 
 
 def conformance(root: Element, version: str, grammars: Grammars | None = None) -> tuple[Report, ...]:

@@ -285,9 +285,12 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
     values += [(name, value) for name, value in optional if value]
     if record.restart_digest:
         # Write an empty list too. Without the attribute, every parameter change would force a restart.
-        values += [("op-force-restart", _words(record.force_restart)), ("op-restart-digest", record.restart_digest)]
+        values += [
+            ("op-force-restart", _padded_list(record.force_restart)),
+            ("op-restart-digest", record.restart_digest),
+        ]
     if record.secure_digest:
-        values += [("op-secure-params", _words(record.secure_params)), ("op-secure-digest", record.secure_digest)]
+        values += [("op-secure-params", _padded_list(record.secure_params)), ("op-secure-digest", record.secure_digest)]
     if record.error_lines and failed(record) and entry == history_ids(resource, record)[0]:
         # An update cannot remove an attribute, so the lines name their result. Readers ignore outdated lines.
         values += [
@@ -298,7 +301,7 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
     return f"{tag('lrm_rsc_op', values)}/>"
 
 
-def _words(names: tuple[str, ...]) -> str:
+def _padded_list(names: tuple[str, ...]) -> str:
     """Join names with spaces and add two spaces at each end, as Pacemaker does in these feature sets."""
     return f"  {' '.join(names)}  " if names else ""
 

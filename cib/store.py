@@ -25,19 +25,19 @@ import msgspec
 from cib.disk.archive_listing import ARCHIVE
 from cib.disk.files import Files
 from cib.disk.journal import JOURNAL, Journal, JournalEntry
-from cib.disk.moved_values import moved_values
+from cib.disk.moved_values import secret_pairs
 from cib.disk.start import (
     DivergentDocument,
     DocumentOrigin,
     Start,
     UnstoredVersion,
     UnusableError,
-    decide,
+    choose_startup_document,
     decode_record,
     encode_record,
-    unfinished,
+    pending_journal_base,
 )
-from cib.document import Document, laid_out
+from cib.document import Document, pretty_printed
 from cib.errors import UNWRITABLE_STATE_WARNING, CibError
 from cib.operations import Validator
 from cib.replication.events import Persist, Persisted, PersistFailed, StoreEffect, StoreEvent
@@ -52,7 +52,7 @@ DOCUMENT = "cib.xml"
 RECORD = "cib.history"
 ARCHIVES_MAX = 100
 """The number of archived versions to keep, as in Pacemaker."""
-KEPT_MAX = 50
+CONFLICTING_COPIES_MAX = 50
 """The number of conflicting copies to keep. The oldest are deleted first."""
 
 _NO_FILE = (0, 0, 0)
@@ -60,7 +60,7 @@ _NO_FILE = (0, 0, 0)
 _KEPT = re.compile(r"kept-(\d+)\.json$")
 
 
-class KeptCib(msgspec.Struct, frozen=True):
+class ConflictingCopy(msgspec.Struct, frozen=True):
     """Metadata of a CIB that was saved as a conflicting copy."""
 
     name: str
@@ -98,7 +98,7 @@ class Store:
         """Whether the failure to update cib.xml from the journal was already logged."""
         self.is_kept = False
         """Whether the initial document and history are on disk. This is the `kept` argument of `Replica`."""
-        self.moved = moved_values(decision.document)
+        self.moved = secret_pairs(decision.document)
         """The nvpairs whose values are stored in secret files."""
         self.notes: list[Note] = []
 
@@ -108,9 +108,11 @@ class Store:
         used = files if files is not None else Files(directory)
         missing = _prepared(used)
         if missing:
-            decision = decide(None, None, lambda: (), validator, empty_document, str(directory / DOCUMENT))
+            decision = choose_startup_document(
+                None, None, lambda: (), validator, empty_document, str(directory / DOCUMENT)
+            )
             store = cls(directory, used, decision)
-            store._say(
+            store._log(
                 "error", "cib.disk.failed", f"{missing}. The CIB is held only in memory. {UNWRITABLE_STATE_WARNING}"
             )
             return store
@@ -124,21 +126,23 @@ class Store:
             raise UnusableError(
                 f"{text}. Start the version that wrote it, or delete the file and lose the configuration changes in it"
             ) from None
-        behind = unfinished(record, found, entry.number) if entry is not None else None
+        behind = pending_journal_base(record, found, entry.number) if entry is not None else None
         if entry is not None and behind is not None:
             # Continue as if the controller had finished writing the files.
             sidecar = encode_record(entry.point, behind.base)
             archives.newest = entry.content()
             found = archives.newest if behind.base is not None else found
-        decision = decide(found, sidecar, archives.newest_first, validator, empty_document, str(directory / DOCUMENT))
+        decision = choose_startup_document(
+            found, sidecar, archives.newest_first, validator, empty_document, str(directory / DOCUMENT)
+        )
         store = cls(directory, used, decision)
         for text in decision.warnings:
-            store._say("warning", "cib.start", text)
+            store._log("warning", "cib.start", text)
         store._journal = journal
-        if entry is None or behind is None or store._finish(entry, behind):
-            store._settle(decision)
+        if entry is None or behind is None or store._replay_journal(entry, behind):
+            store._store_startup_document(decision)
         if store.is_kept and store.moved:
-            store._forget_entries()
+            store._drop_journal()
         return store
 
     @property
@@ -146,15 +150,15 @@ class Store:
         """Whether this node has never had a CIB, in which case haresources may be imported."""
         return self.origin is DocumentOrigin.EMPTY
 
-    def take_notes(self) -> list[Note]:
+    def pop_notes(self) -> list[Note]:
         """Return and clear the log messages collected since the last call."""
         notes, self.notes = self.notes, []
         return notes
 
-    def _finish(self, entry: JournalEntry, behind: UnstoredVersion) -> bool:
+    def _replay_journal(self, entry: JournalEntry, behind: UnstoredVersion) -> bool:
         """Write a journal entry to the store's files, and return whether that succeeded.
 
-        An edited cib.xml is left in place for `_settle` to handle.
+        An edited cib.xml is left in place for `_store_startup_document` to handle.
         """
         self._current, self._contained = behind.base, behind.number
         try:
@@ -166,11 +170,11 @@ class Store:
                 self._replace(RECORD, self._record(entry.point, None))
                 self._files.sync()
         except OSError as error:
-            self._refused(error)
+            self._log_write_failure(error)
             return False
         return True
 
-    def _settle(self, decision: Start) -> None:
+    def _store_startup_document(self, decision: Start) -> None:
         """Write the document chosen at startup to disk if it differs, and remember the state of the files.
 
         Here cib.xml is written before the record. After a crash in between, the next start finds either an edit, which
@@ -183,7 +187,7 @@ class Store:
                 # before anything is acknowledged or based on them.
                 self._files.sync()
             if decision.aside is not None:
-                self._set_aside(decision.aside)
+                self._save_conflicting_copy(decision.aside)
             if decision.origin in (DocumentOrigin.EDITED, DocumentOrigin.ARCHIVE):
                 self._archive(decision.document)
                 self._replace(DOCUMENT, decision.document)
@@ -193,7 +197,7 @@ class Store:
                 self._replace(RECORD, self._record(decision.point, None))
                 self._files.sync()
         except OSError as error:
-            self._refused(error)
+            self._log_write_failure(error)
             return
         self._contained = self._journal.number
         if decision.origin is not DocumentOrigin.EMPTY:
@@ -201,15 +205,15 @@ class Store:
             self._identity = identity
             self.is_kept = True
 
-    def _refused(self, error: OSError) -> None:
+    def _log_write_failure(self, error: OSError) -> None:
         reason = reason_of(error)
         text = (
             f"{self._source} cannot be written, so the CIB is held only in memory: {reason}. {UNWRITABLE_STATE_WARNING}"
         )
-        self._say("error", "cib.disk.failed", text)
+        self._log("error", "cib.disk.failed", text)
         self._identity = None
 
-    def _say(self, level: Level, event: str, text: str, **fields: str) -> None:
+    def _log(self, level: Level, event: str, text: str, **fields: str) -> None:
         self.notes.append(Note(level, event, text, {"file": self._source, **fields}))
 
     def perform(self, effect: StoreEffect, *, journal: bool = False) -> StoreEvent | None:
@@ -220,34 +224,34 @@ class Store:
         """
         try:
             try:
-                return self._carry_out(effect, journal)
+                return self._execute(effect, journal)
             except FileNotFoundError:
                 # The directory was removed, or could not be created earlier.
                 self._files.prepare()
-                return self._carry_out(effect, journal)
+                return self._execute(effect, journal)
         except OSError as error:
             reason = reason_of(error)
             if isinstance(effect, Persist):
                 return PersistFailed(effect.token, reason)
-            self._say(
+            self._log(
                 "error", "cib.aside.failed", f"cannot save this node's diverged CIB as a conflicting copy: {reason}"
             )
             return None
 
-    def _carry_out(self, effect: StoreEffect, journal: bool) -> Persisted | None:
+    def _execute(self, effect: StoreEffect, journal: bool) -> Persisted | None:
         if isinstance(effect, Persist):
             return self._persist(effect, journal)
-        self._set_aside(
+        self._save_conflicting_copy(
             DivergentDocument(effect.document, effect.reason, str(effect.point.version)), effect.point.digest
         )
         return None
 
-    def divergences(self) -> tuple[KeptCib, ...]:
+    def divergences(self) -> tuple[ConflictingCopy, ...]:
         """Return the saved conflicting copies, newest first. Raise `CibError` on a disk error."""
-        found: list[KeptCib] = []
+        found: list[ConflictingCopy] = []
         for data in self._descriptions():
             try:
-                found.append(from_json(data or b"", KeptCib))
+                found.append(from_json(data or b"", ConflictingCopy))
             except msgspec.MsgspecError:
                 continue
         return tuple(found)
@@ -281,12 +285,12 @@ class Store:
             if not self._is_refusing:
                 self._is_refusing = True
                 text = f"{self._source} cannot be written: {reason_of(error)}. The latest changes are safe in {JOURNAL}"
-                self._say("error", "cib.disk.failed", text)
+                self._log("error", "cib.disk.failed", text)
             return False
         return True
 
     def _persist(self, effect: Persist, journal: bool) -> Persisted:
-        if journal and self._journal.takes(effect.document):
+        if journal and self._journal.can_append(effect.document):
             # The disk may have space for the regular files even if the journal cannot grow.
             with suppress(OSError):
                 self._journal.append(effect.point, effect.document)
@@ -297,14 +301,14 @@ class Store:
 
     def _write_through(self, effect: Persist) -> None:
         """Write a version to cib.xml, cib.history and the archive."""
-        self._keep_foreign_edit()
+        self._save_external_edit()
         if self._is_same_document(effect.point):
             # Only the stamp changed, so only the record needs to be written.
             self._replace(RECORD, self._record(effect.point, self._current))
             self._files.sync()
             self._written(effect.point)
         else:
-            self._write(laid_out(effect.document), effect.point)
+            self._write(pretty_printed(effect.document), effect.point)
 
     def _is_same_document(self, point: HistoryPoint) -> bool:
         current = self._current
@@ -317,16 +321,16 @@ class Store:
         self._attempted = point.digest
         self._files.write(f"{DOCUMENT}.new", document)
         identity = self._files.identity(f"{DOCUMENT}.new")  # After the rename, it could be edited at any time.
-        self._keep_foreign_edit()  # A user may have saved an edit during the writes above.
+        self._save_external_edit()  # A user may have saved an edit during the writes above.
         self._files.rename(f"{DOCUMENT}.new", DOCUMENT)
         self._files.sync()
         self._identity = identity
         self._written(point)
-        before, self.moved = self.moved, moved_values(document)
+        before, self.moved = self.moved, secret_pairs(document)
         if not self.moved <= before:
-            self._forget_entries()
+            self._drop_journal()
 
-    def _forget_entries(self) -> None:
+    def _drop_journal(self) -> None:
         """Delete the journal, because its obsolete entries may contain values that are now secrets."""
         with suppress(OSError):
             self._journal.drop()
@@ -352,7 +356,7 @@ class Store:
 
     # External edits
 
-    def _keep_foreign_edit(self) -> None:
+    def _save_external_edit(self) -> None:
         """Save cib.xml as a conflicting copy if it was edited while the cluster is running."""
         if self._identity is None or self._files.identity(DOCUMENT) == self._identity:
             return
@@ -361,7 +365,9 @@ class Store:
             self._identity = None
             return
         # If saving fails, it is retried before cib.xml is overwritten.
-        name = self._set_aside(DivergentDocument(found, "cib.xml was changed while the cluster was running"))
+        name = self._save_conflicting_copy(
+            DivergentDocument(found, "cib.xml was changed while the cluster was running")
+        )
         # The file is no longer the one that the store wrote, so it must be rewritten.
         self._identity = None
         kept = self._files.directory / name
@@ -370,7 +376,7 @@ class Store:
             f"saved as {kept}. To apply it, run `crm configure load replace {kept}` or `cibadmin "
             f"--replace --xml-file {kept}`"
         )
-        self._say("warning", "cib.edited.running", text, kept=name)
+        self._log("warning", "cib.edited.running", text, kept=name)
 
     def _is_own(self, content: bytes) -> bool:
         """Return whether `content` is the version that this store last wrote or attempted to write."""
@@ -378,15 +384,15 @@ class Store:
         last = self._current.digest if self._current is not None else ""
         return digest != "" and digest in (last, self._attempted)
 
-    def _set_aside(self, aside: DivergentDocument, digest: str = "") -> str:
+    def _save_conflicting_copy(self, aside: DivergentDocument, digest: str = "") -> str:
         numbers = _numbers(self._files, _KEPT)
         number = numbers[-1] + 1 if numbers else 1
         name = f"kept-{number}.xml"
-        about = KeptCib(name, aside.version, digest, aside.reason, int(time.time()))
+        about = ConflictingCopy(name, aside.version, digest, aside.reason, int(time.time()))
         self._files.write(name, aside.content)
         self._files.write(f"kept-{number}.json", msgspec.json.encode(about) + b"\n")
         self._files.sync()
-        for old in numbers[: max(0, len(numbers) + 1 - KEPT_MAX)]:
+        for old in numbers[: max(0, len(numbers) + 1 - CONFLICTING_COPIES_MAX)]:
             self._files.remove(f"kept-{old}.xml")
             self._files.remove(f"kept-{old}.json")
         return name
@@ -443,7 +449,7 @@ def document_at_start(content: bytes, source: str) -> Document:
     document.remove_attribute(document.root, "dc-uuid")
     for name, number in zip(VERSION_ATTRIBUTES, (*document.version.configuration, 0), strict=True):
         document.set_attribute(document.root, name, str(number))
-    document.forget_journal()
+    document.clear_journal()
     return document
 
 

@@ -16,11 +16,11 @@ import msgspec
 from msgspec.structs import replace
 
 from cib.document import Document
-from console.document_source import Contact, Outlined, Reading
-from console.page_thread import Engine
+from console.document_source import ConnectionStatus, LoadedCib, Outlined
+from console.page_thread import PageThread
 from crmd.health_report import READ_HEALTH, HealthReport
 from crmd.incidents.files import NodeIncidents
-from crmd.incidents.last_drill import LAST_DRILL, Drilled, drilled_in_answer
+from crmd.incidents.last_drill import LAST_DRILL, Drilled, decode_drill_reply
 from crmd.incidents.records import Incident, merged
 from crmd.messages import (
     AskClusterState,
@@ -52,13 +52,13 @@ from heartbeat.messages import Status
 from host.health.assessment import about_divergences
 from ipc import exit_codes, unix
 from manage.ground.failure import Failure
-from manage.history.incidents import account_in
+from manage.history.incidents import decode_incidents
 from manage.status.background_checks import NO_DC, decode_report, findings_in, not_run
 from manage.status.finding import Finding
-from manage.status.live_parts import LiveParts, fencing_views
-from manage.status.sent_document import SentDocument
+from manage.status.live_parts import ControllerStatus, fencing_views
+from manage.status.sent_document import CibSubscription
 from pengine.explain.service_values import Service
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 TICK_S = 5.0
 """The interval between liveness checks of the controller."""
@@ -101,9 +101,9 @@ class ClusterFeed:
     backend = None
     """There is no shared backend, because each action uses its own connection with the requester's permissions."""
 
-    def __init__(self, node: str, connector: Connector, engine: Engine) -> None:
+    def __init__(self, node: str, connector: Connector, engine: PageThread) -> None:
         self._node, self._connector, self._engine = node, connector, engine
-        self._sent = SentDocument(zone_here())
+        self._sent = CibSubscription(process_zone())
         self.news = self._sent.news
         self._begun = secrets.token_hex(4)
         self._shown = -1
@@ -144,18 +144,18 @@ class ClusterFeed:
         self._awaited: dict[int, asyncio.Future[_Answer]] = {}
 
     @property
-    def contact(self) -> Contact:
+    def contact(self) -> ConnectionStatus:
         is_lost = self._connection is None or time.time() - self._seen > LOST_S
         node = self._state.node if self._state is not None else self._node
         trouble, news = self._trouble if is_lost else "", self.news.latest(int(time.time()))
         state = f"{self._begun}-{self._shown}"
-        return Contact(node, self._seen, is_lost, trouble, state, news, self._messaging, self._incidents)
+        return ConnectionStatus(node, self._seen, is_lost, trouble, state, news, self._messaging, self._incidents)
 
-    async def account(self, node: str, since_ms: int) -> NodeIncidents | str:
+    async def node_incidents(self, node: str, since_ms: int) -> NodeIncidents | str:
         """Return a member's incident records, or an error message."""
-        answer = await self._answer(lambda number: ReadIncidents(number, node, since_ms))
+        answer = await self._call(lambda number: ReadIncidents(number, node, since_ms))
         assert isinstance(answer, Output | Failed)
-        return answer.text if isinstance(answer, Failed) else account_in(answer.out)
+        return answer.text if isinstance(answer, Failed) else decode_incidents(answer.out)
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -164,25 +164,25 @@ class ClusterFeed:
 
     async def last_check(self, node: str) -> FencingChecked | None:
         """Return the result of a member's last fence device test, or None if it is unavailable."""
-        answer = await self._answer(lambda number: CheckFencing(number, node, last=True))
+        answer = await self._call(lambda number: CheckFencing(number, node, last=True))
         return answer if isinstance(answer, FencingChecked) else None
 
     async def last_drill(self, node: str) -> Drilled | None:
         """Return the result of the last nightly drill known to a member."""
-        answer = await self._answer(lambda number: ReadIncidents(number, node, LAST_DRILL))
-        return drilled_in_answer(answer.out) if isinstance(answer, Output) else None
+        answer = await self._call(lambda number: ReadIncidents(number, node, LAST_DRILL))
+        return decode_drill_reply(answer.out) if isinstance(answer, Output) else None
 
     async def disks(self) -> Disks | None:
         """Return this node's SBD and DRBD status, or None if it is unavailable."""
-        answer = await self._answer(AskDisks)
+        answer = await self._call(AskDisks)
         return answer if isinstance(answer, Disks) else None
 
-    async def _answer(self, request: Callable[[int], ClientRequest]) -> _Answer:
+    async def _call(self, request: Callable[[int], ClientRequest]) -> _Answer:
         number = next(self._numbers)
         if self._connection is None:
             return Failed(number, exit_codes.DISCONNECT, f"the cluster on {self._node} is not responding")
         self._awaited[number] = self._loop.create_future()
-        self._ask(request(number))
+        self._send(request(number))
         try:
             return await asyncio.wait_for(self._awaited[number], LOST_S)
         except TimeoutError:
@@ -207,7 +207,7 @@ class ClusterFeed:
         async with self._changes:
             await self._changes.wait_for(holds)
 
-    async def tells(self, count: int) -> None:
+    async def wait_for_events(self, count: int) -> None:
         """Wait until there are more than `count` events."""
         await self.until(lambda: self.news.count != count)
 
@@ -230,7 +230,7 @@ class ClusterFeed:
                 attempt = 0
             if attempt:
                 self._known.set()
-                await self._tell()
+                await self._notify()
             if attempt and self._rc == exit_codes.INSUFFICIENT_PRIVILEGES:
                 self._looked.clear()
                 await self._looked.wait()
@@ -244,18 +244,18 @@ class ClusterFeed:
         connection = self._connection = unix.Connection(reader, writer)
         self._is_asking = False  # Requests on the previous connection will never be answered.
         self._is_subscribed = False
-        pollers = (self._ask_again, self._ask_outlines, self._learn_incidents, self._poll_health)
+        pollers = (self._poll_state, self._ask_outlines, self._poll_incidents, self._poll_health)
         asking = [asyncio.create_task(each()) for each in pollers]
         try:
             if self._is_wanted:
                 self._subscribe()
             while (payload := await connection.receive()) is not None:
                 self._seen = int(time.time())
-                if self._take(payload):
+                if self._handle_reply(payload):
                     self._ask_fencing()
                     if self._sent.waiting > WAITING_MAX:
                         await self._engine.run(self._sent.catch_up)
-                    await self._tell()
+                    await self._notify()
             raise Failure(exit_codes.DISCONNECT, "the controller on this node closed the connection")
         except MalformedClientMessage as error:
             raise Failure(exit_codes.PROTOCOL, f"cannot decode the controller's response: {error}") from None
@@ -267,18 +267,18 @@ class ClusterFeed:
                 writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
             connection.close()
 
-    def _take(self, payload: bytes) -> bool:
+    def _handle_reply(self, payload: bytes) -> bool:
         """Store a reply and return whether it changed anything. Raise Failure if the subscription was rejected."""
         match reply := decode_reply(payload):
             case CibContent() | CibChanged():
-                self._sent.take(reply, self._seen)
+                self._sent.enqueue(reply, self._seen)
                 self._known.set()
                 if isinstance(reply, CibContent):
                     self.is_part = reply.part is not None
                 self._has_changed.set()
                 return isinstance(reply, CibContent) or bool(reply.patch)
             case Outline() | Failed() if reply.id == _OUTLINE:
-                return self._take_outline(reply)
+                return self._handle_outline(reply)
             case Output() | Disks() | Divergences() | FencingChecked() | Failed() if reply.id >= _OTHERS:
                 if (awaited := self._awaited.get(reply.id)) is not None and not awaited.done():
                     awaited.set_result(reply)
@@ -287,8 +287,8 @@ class ClusterFeed:
                 before, self._state = self._state, reply
                 self._sent.state = reply
                 if before is None or (before.view, before.quorate) != (reply.view, reply.quorate):
-                    self._ask(AskMessaging(_MESSAGING))
-                return before is None or _lasting(before) != _lasting(reply)
+                    self._send(AskMessaging(_MESSAGING))
+                return before is None or _without_volatile_fields(before) != _without_volatile_fields(reply)
             case Messaging() | Failed() if reply.id == _MESSAGING:
                 self._messaging = reply.status if isinstance(reply, Messaging) else None
                 return False
@@ -303,7 +303,7 @@ class ClusterFeed:
                 return False
         return True
 
-    def _take_outline(self, reply: Outline | Failed) -> bool:
+    def _handle_outline(self, reply: Outline | Failed) -> bool:
         if isinstance(reply, Failed) or not reply.stamp:
             self._outline = None
             self._subscribe()
@@ -319,9 +319,9 @@ class ClusterFeed:
         self._is_wanted = True
         if not self._is_subscribed and self._connection is not None:
             self._is_subscribed = True
-            self._ask(Subscribe(_SUBSCRIPTION))
+            self._send(Subscribe(_SUBSCRIPTION))
 
-    async def _learn_incidents(self) -> None:
+    async def _poll_incidents(self) -> None:
         """Fetch incidents after each change.
 
         Several members are queried, because a node has no record of its own downtime.
@@ -337,11 +337,11 @@ class ClusterFeed:
         state, now_ms = self._state, int(time.time() * 1000)
         nodes = [] if self.is_part or state is None else list(dict.fromkeys((state.node, *state.members)))[:WITNESSES]
         since_ms = self._incidents[-1].began if len(self._incidents) == INCIDENTS_KEPT else now_ms - INCIDENTS_S * 1000
-        accounts = await asyncio.gather(*(self.account(node, since_ms) for node in nodes))
+        accounts = await asyncio.gather(*(self.node_incidents(node, since_ms) for node in nodes))
         seen = (one for each in accounts if isinstance(each, NodeIncidents) for one in each.incidents[-INCIDENTS_KEPT:])
         before, self._incidents = self._incidents, tuple(reversed(merged(seen, now_ms)))[:INCIDENTS_KEPT]
         if before != self._incidents:
-            await self._tell()
+            await self._notify()
 
     async def _poll_health(self) -> None:
         await self.until(lambda: self._state is not None and self._known.is_set())
@@ -350,7 +350,7 @@ class ClusterFeed:
             if self._state is not None and self._state.view != view:
                 view, settled_at = self._state.view, self._loop.time() + JOIN_S
             # Configurations diverge only when nodes join. The controller reads them from its disk, so ask rarely.
-            if self._loop.time() < settled_at and isinstance(kept := await self._answer(ListDivergences), Divergences):
+            if self._loop.time() < settled_at and isinstance(kept := await self._call(ListDivergences), Divergences):
                 self._diverged = kept.kept
             is_pending = not self.is_part and await self._fetch_health()
             self._has_health.set()
@@ -360,24 +360,24 @@ class ClusterFeed:
         """Fetch the DC's background report with the user's own rights. Return whether a result is expected soon."""
         report = HealthReport(b"", NO_DC, is_pending=True)
         if dc := self._state.dc if self._state is not None else "":
-            answer = await self._answer(lambda number: ReadIncidents(number, dc, READ_HEALTH))
+            answer = await self._call(lambda number: ReadIncidents(number, dc, READ_HEALTH))
             assert isinstance(answer, Output | Failed)
             report = decode_report(answer.out) if isinstance(answer, Output) else HealthReport(b"", answer.text)
         diverged = about_divergences(self._diverged, int(time.time()))
         before, self._checked = self._checked, (*findings_in(report), *diverged)
         if before != self._checked:
-            await self._tell()
+            await self._notify()
         return report.is_pending
 
     async def _ask_outlines(self) -> None:
         """Poll the cluster summary until the full CIB is needed. The first reply shows whether the cluster is large."""
         while self._sent.followed is None and (self._outline is not None or not self._is_wanted):
-            self._ask(AskClusterState(_STATE))
-            self._ask(AskOutline(_OUTLINE, self._outline.stamp if self._outline is not None else ""))
+            self._send(AskClusterState(_STATE))
+            self._send(AskOutline(_OUTLINE, self._outline.stamp if self._outline is not None else ""))
             await asyncio.sleep(OUTLINE_S)
         self._outline = None
 
-    def _ask(self, request: ClientRequest) -> None:
+    def _send(self, request: ClientRequest) -> None:
         if self._connection is not None:
             self._connection.send(encode(request))
 
@@ -385,25 +385,25 @@ class ClusterFeed:
         """Request the fencing history, unless a request is already in flight."""
         if not self._is_asking:
             self._is_asking = True
-            self._ask(FenceHistory(_FENCING, ""))
+            self._send(FenceHistory(_FENCING, ""))
 
-    async def _ask_again(self) -> None:
+    async def _poll_state(self) -> None:
         """Periodically check that the controller responds, and fetch the state that it does not push."""
         while True:
             await asyncio.sleep(TICK_S)
-            self._ask(AskClusterState(_STATE))
-            self._ask(AskMessaging(_MESSAGING))
+            self._send(AskClusterState(_STATE))
+            self._send(AskMessaging(_MESSAGING))
             self._ask_fencing()  # Failed fencing does not change the CIB.
             if self._sent.is_missing:
                 self._sent.is_missing = False
-                self._ask(QueryCib(_DOCUMENT))
+                self._send(QueryCib(_DOCUMENT))
 
-    async def _tell(self) -> None:
+    async def _notify(self) -> None:
         self.number += 1
         async with self._changes:
             self._changes.notify_all()
 
-    def read(self, known: Reading | None) -> Reading:
+    def read(self, known: LoadedCib | None) -> LoadedCib:
         """Return the current CIB and live state, or `known` if it is still current.
 
         Call this only in the page thread.
@@ -429,7 +429,7 @@ class ClusterFeed:
         decide = followed.decide if known is not None else None
         return replace(self._reading_of(followed.document, at), state=followed.state, decide=decide, part=sent.part)
 
-    def outline(self, known: Reading | None) -> Reading | None:
+    def outline(self, known: LoadedCib | None) -> LoadedCib | None:
         """Return the summary of a large cluster whose full CIB has not been loaded, otherwise None."""
         number, outline, contact = self.number, self._outline, self.contact
         if outline is None or self._sent.followed is not None:
@@ -441,16 +441,16 @@ class ClusterFeed:
         outlined = Outlined(msgspec.msgpack.decode(outline.services, type=list[Service]), outline.state)
         return replace(self._reading_of(Document.from_bytes(outline.xml, "the CIB"), at), outlined=outlined)
 
-    def _reading_of(self, document: Document, at: int) -> Reading:
+    def _reading_of(self, document: Document, at: int) -> LoadedCib:
         records, state = self._fencing.records if self._fencing is not None else (), self._state
         advice, topics = (state.advice, state.topics) if state is not None else ((), ())
-        live = LiveParts(list(advice), fencing_views(records), topics=topics)
+        live = ControllerStatus(list(advice), fencing_views(records), topics=topics)
         read_only = "" if state is None or state.quorate else "this partition has no quorum"
-        return Reading(
+        return LoadedCib(
             document,
             self.contact.node,
             at,
-            zone_here(),
+            process_zone(),
             live=live,
             read_only=read_only,
             cluster=state,
@@ -473,6 +473,6 @@ class ClusterFeed:
         )
 
 
-def _lasting(state: ClusterState) -> ClusterState:
+def _without_volatile_fields(state: ClusterState) -> ClusterState:
     """Return the state without the fields that change on every CIB update."""
     return replace(state, id=0, cib_version=(0, 0, 0))

@@ -24,14 +24,14 @@ from ipc import exit_codes
 from manage.backend import Backend, FileBackend
 from manage.ground.failure import Failure
 from manage.ground.packing import read_file
-from manage.history.kept_inputs import kept_input, kept_inputs
+from manage.history.kept_inputs import saved_input, saved_inputs
 from manage.history.source import HistorySource, NodeLogs, open_source
 from manage.status.finding import Finding
-from manage.status.live_parts import LiveParts
+from manage.status.live_parts import ControllerStatus
 from manage.status.news import News
 from pengine.document.state import ClusterState as EngineState
 from pengine.explain.service_values import Service
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.run.working import Cluster
 
 
@@ -43,7 +43,7 @@ class Outlined(Struct, frozen=True):
     """The CIB version on which the summary is based."""
 
 
-class Reading(Struct, frozen=True):
+class LoadedCib(Struct, frozen=True):
     """A CIB as read at one time, with information about its source."""
 
     document: Document
@@ -55,7 +55,7 @@ class Reading(Struct, frozen=True):
     """The time zone of the source node."""
     masked: bool = False
     """Whether secrets were masked, so that parameters differ from those that the resources were started with."""
-    live: LiveParts | None = None
+    live: ControllerStatus | None = None
     """State of a running cluster that is not stored in the CIB."""
     read_only: str = ""
     """The reason why changes are not possible, if any."""
@@ -75,7 +75,7 @@ class Reading(Struct, frozen=True):
     """The results of the health checks that query the nodes."""
 
 
-class Contact(Struct, frozen=True):
+class ConnectionStatus(Struct, frozen=True):
     """The status of the console's connection to a running cluster."""
 
     node: str
@@ -97,7 +97,7 @@ class Contact(Struct, frozen=True):
 
 
 @contextmanager
-def opened(path: Path, name: str) -> Iterator[ClusterOrigin]:
+def open_origin(path: Path, name: str) -> Iterator[ClusterOrigin]:
     """Open a report archive, report directory or CIB file as a source. Raises Failure."""
     if not path.is_dir() and not (path.is_file() and tarfile.is_tarfile(path)):
         yield FileOrigin(path, name)
@@ -106,21 +106,21 @@ def opened(path: Path, name: str) -> Iterator[ClusterOrigin]:
     try:
         yield ReportOrigin(source)
     finally:
-        source.give_up()
+        source.close()
 
 
 class ClusterOrigin(Protocol):
     """A source from which the current CIB can be read repeatedly."""
 
     @property
-    def contact(self) -> Contact | None:
+    def contact(self) -> ConnectionStatus | None:
         """Return the connection status, or None if the source is not a running cluster."""
 
     @property
     def backend(self) -> Backend | None:
         """Return the backend through which all viewers write, or None if there is none."""
 
-    def read(self, known: Reading | None) -> Reading:
+    def read(self, known: LoadedCib | None) -> LoadedCib:
         """Return the current CIB, or `known` itself if nothing has changed. Raises Failure."""
 
 
@@ -134,14 +134,14 @@ class FileOrigin:
         self.backend = FileBackend(str(path), name)
         self._stamp: tuple[int, int, int] | None = None
 
-    def read(self, known: Reading | None) -> Reading:
+    def read(self, known: LoadedCib | None) -> LoadedCib:
         try:
             found = self._path.stat()
         except OSError as error:
             raise Failure(exit_codes.NO_INPUT, f"cannot read {self._path}: {error.strerror}") from None
         stamp = (found.st_ino, found.st_mtime_ns, found.st_size)
         if known is None or stamp != self._stamp:
-            known = _reading(self._path, self._name, zone_here())
+            known = _reading(self._path, self._name, process_zone())
             self._stamp = stamp
         return known
 
@@ -155,7 +155,7 @@ class ReportOrigin:
     def __init__(self, source: HistorySource) -> None:
         self._source = source
 
-    def read(self, known: Reading | None) -> Reading:
+    def read(self, known: LoadedCib | None) -> LoadedCib:
         """Load the newest CIB on the first call. A report never changes."""
         if known is not None:
             return known
@@ -164,22 +164,22 @@ class ReportOrigin:
             raise Failure(exit_codes.NO_SUCH, f"{self._source.name} contains no configuration from any node")
         return replace(max(found, key=lambda reading: (reading.document.version, reading.at)), source=self._source)
 
-    def _of_node(self, node: NodeLogs) -> Reading | None:
+    def _of_node(self, node: NodeLogs) -> LoadedCib | None:
         """Return a node's CIB, falling back to its latest scheduler input."""
         path = node.cib
         if path is None:
-            kept = max(kept_inputs(node.inputs, node.name, 0, float("inf")), key=lambda one: one.at, default=None)
+            kept = max(saved_inputs(node.inputs, node.name, 0, float("inf")), key=lambda one: one.at, default=None)
             if kept is None:
                 return None
             path = kept.path
         return _reading(path, f"{self._source.name}, as {node.name} saw it", node.zone, masked=True)
 
 
-def _reading(path: Path, name: str, zone: tzinfo, *, masked: bool = False) -> Reading:
+def _reading(path: Path, name: str, zone: tzinfo, *, masked: bool = False) -> LoadedCib:
     data = read_file(str(path))
     try:
         document = Document.from_bytes(data, str(path))
-        at = kept_input(path, "").at
+        at = saved_input(path, "").at
     except CibError as error:
         raise Failure(error.rc, error.text, error.details) from None
     except OSError as error:
@@ -187,4 +187,4 @@ def _reading(path: Path, name: str, zone: tzinfo, *, masked: bool = False) -> Re
     read_only = "reports are read-only" if masked else ""
     if not masked and not os.access(path, os.W_OK):
         read_only = f"{path} is not writable"
-    return Reading(document, name, at, zone, masked, read_only=read_only)
+    return LoadedCib(document, name, at, zone, masked, read_only=read_only)

@@ -9,12 +9,12 @@ from pathlib import Path
 from uvicorn import Server
 
 from console.answers.findings import health
-from console.document_source import opened
-from console.page_thread import Engine
-from console.picture import Watcher
+from console.document_source import open_origin
+from console.page_thread import PageThread
+from console.picture import SnapshotCache
 from console.web.application import application
 from console.web.guard import RequestGuard
-from console.web.own_login import ENTER, OwnAuthenticator
+from console.web.own_login import ENTER, LocalAuthenticator
 from console.web.server import configuration
 
 ADDRESS = "127.0.0.1"
@@ -26,13 +26,15 @@ def serve(path: Path, name: str, tell: Callable[[str], None]) -> None:
 
     `tell` receives each one-time login URL. Raise Failure at startup if the source is unreadable.
     """
-    with opened(path, name) as origin, socket.create_server((ADDRESS, 0)) as listening:
-        watcher = Watcher(origin)
-        health(watcher.picture())
+    with open_origin(path, name) as origin, socket.create_server((ADDRESS, 0)) as listening:
+        watcher = SnapshotCache(origin)
+        health(watcher.snapshot())
         port = listening.getsockname()[1]
         # Cookies are shared between ports, so each console needs its own cookie name.
-        entrance = OwnAuthenticator(
+        entrance = LocalAuthenticator(
             watcher, f"pacekeeper-{port}", lambda word: tell(f"http://{ADDRESS}:{port}{ENTER}{word}")
         )
         hosts = (f"{ADDRESS}:{port}", f"localhost:{port}")
-        Server(configuration(RequestGuard(application(Engine()), hosts, entrance), _CONNECTIONS_MAX)).run([listening])
+        Server(configuration(RequestGuard(application(PageThread()), hosts, entrance), _CONNECTIONS_MAX)).run(
+            [listening]
+        )

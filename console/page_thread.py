@@ -15,7 +15,7 @@ SLACK = 500_000
 """Garbage collection runs when the allocated blocks exceed 1.5 times the baseline plus this number."""
 
 
-class Engine:
+class PageThread:
     """Runs functions one at a time in a single thread, so that they can share caches without locks."""
 
     def __init__(self) -> None:
@@ -29,9 +29,9 @@ class Engine:
             return await asyncio.get_running_loop().run_in_executor(self._thread, work)
         finally:
             with contextlib.suppress(RuntimeError):  # The process is shutting down.
-                self._thread.submit(self._tidy)  # The response does not wait for this.
+                self._thread.submit(self._collect_garbage)  # The response does not wait for this.
 
-    def _tidy(self) -> None:
+    def _collect_garbage(self) -> None:
         """Collect garbage if memory use has grown past the threshold.
 
         Scheduler objects form reference cycles, and scheduler runs pause the automatic collector. Without this, the

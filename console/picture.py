@@ -12,7 +12,7 @@ from cib.catalogue.runners import is_of_pacekeeper
 from cib.document import Document
 from cib.errors import CibError
 from cib.values.reports import Report
-from console.document_source import ClusterOrigin, Contact, Reading
+from console.document_source import ClusterOrigin, ConnectionStatus, LoadedCib
 from host.health.assessment import all_findings
 from ipc import exit_codes
 from manage.actions.move_constraints import leftovers
@@ -22,24 +22,24 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.remedy import Remedy
-from manage.simulation.explanation import ways_out
+from manage.simulation.explanation import remedies_for
 from manage.simulation.plans import PlannedStep, planned_steps
-from manage.simulation.standstill import standstills
+from manage.simulation.standstill import explain_inactive
 from manage.simulation.summary import TransitionSummary, summarize
 from manage.status.finding import Finding
-from manage.status.health import findings_at_a_glance
+from manage.status.health import findings_from_status
 from manage.status.model import ClusterStatus
 from manage.status.not_running import names_to_explain
-from manage.status.readable_part import without_guesses
-from manage.status.reader import glance_at, operations_of, status_in
-from manage.status.served import decided
-from pengine.collector import paused_collector
+from manage.status.readable_part import mark_hidden
+from manage.status.reader import quick_status, status_in, status_with_history
+from manage.status.served import run_scheduler
+from pengine.collector import paused_gc
 from pengine.document.constraints import LocationDefinition
 from pengine.document.state import ClusterState
 from pengine.explain import resource as engine
 from pengine.explain.services import services
 from pengine.explain.values import Explanation
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.run.working import Cluster
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
@@ -51,13 +51,13 @@ A_PART = "your ACL hides part of the cluster, and that part was not checked"
 OUTLINED = "the configuration was not checked: for a cluster this large, it is loaded when you open another page"
 
 
-class Configured:
+class ConfigurationCache:
     """Cached values that depend only on the configuration, not on the status."""
 
     def __init__(self, document: Document) -> None:
         self.document, self._version = document, document.version.configuration
 
-    def holds_for(self, document: Document) -> bool:
+    def is_valid_for(self, document: Document) -> bool:
         """Return whether the cache is still valid for a CIB that is updated in place."""
         return document is self.document and document.version.configuration == self._version
 
@@ -72,14 +72,14 @@ class Configured:
         return verify(self.document)
 
 
-class Picture:
+class Snapshot:
     """The cluster's state at one time. Derived values are computed on first use and cached."""
 
-    def __init__(self, reading: Reading, configured: Configured | None = None) -> None:
+    def __init__(self, reading: LoadedCib, configured: ConfigurationCache | None = None) -> None:
         """Create a snapshot. `configured` is the previous snapshot's configuration cache, if it is still valid."""
         self.reading = reading
-        self.configured = configured or Configured(reading.document)
-        self.contact: Contact | None = None
+        self.configured = configured or ConfigurationCache(reading.document)
+        self.contact: ConnectionStatus | None = None
         """The current status of the cluster connection."""
         self._undecided: Cluster | None = None
         """The model that was unpacked for the status summary. One scheduler run can reuse it."""
@@ -110,20 +110,20 @@ class Picture:
         """Return the CIB unpacked as scheduler input. Raises Failure."""
         document = self.reading.document
         try:
-            with paused_collector():
+            with paused_gc():
                 if self.reading.state is not None:
                     return self.reading.state()
-                return unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
+                return unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
         except CibError as error:
             raise Failure(error.rc, error.text, error.details) from None
 
     @cached_property
-    def glance(self) -> ClusterStatus:
+    def brief_status(self) -> ClusterStatus:
         """Return a status summary that omits most successful operations. Raises Failure."""
-        with paused_collector():
+        with paused_gc():
             cluster = self._read()
-            found = services(cluster, lambda: decided(self._state, self.at, sanitized=self.reading.masked))
-            status = glance_at(self.reading.document, cluster, NEWEST)
+            found = services(cluster, lambda: run_scheduler(self._state, self.at, sanitized=self.reading.masked))
+            status = quick_status(self.reading.document, cluster, NEWEST)
             self._undecided, status.services = cluster, found
             if (outlined := self.reading.outlined) is not None:
                 status.services, status.summary.state = outlined.services, outlined.state
@@ -134,7 +134,7 @@ class Picture:
     def status(self) -> ClusterStatus:
         """Return the full status, including operation history. Raises Failure."""
         state = self._state
-        with paused_collector():
+        with paused_gc():
             return self._completed(status_in(self.reading.document, state, self.at))
 
     @property
@@ -142,17 +142,17 @@ class Picture:
         """Return the cheapest form of the status that is sufficient for the resource list."""
         locations = [each for each in self._state.constraints if isinstance(each, LocationDefinition)]
         # In other cases, location constraints determine a clone's possible nodes, which needs the full status.
-        is_open = self.glance.summary.symmetric and not any(
+        is_open = self.brief_status.summary.symmetric and not any(
             (each.discovery or "").lower() == "exclusive" for each in locations
         )
-        return vars(self).get("status") or (self.glance if is_open else self.status)
+        return vars(self).get("status") or (self.brief_status if is_open else self.status)
 
     def _completed(self, status: ClusterStatus) -> ClusterStatus:
         """Add the state that only a running cluster can provide."""
         if self.reading.live is not None:
-            self.reading.live.complete(status)
+            self.reading.live.merge_into(status)
         if self.reading.part is not None:
-            without_guesses(status, self.reading.document.root)
+            mark_hidden(status, self.reading.document.root)
             if (told := self.reading.cluster) is not None:
                 status.summary.coordinator = replace(status.summary.coordinator, name=told.dc, quorate=told.quorate)
         return status
@@ -167,14 +167,14 @@ class Picture:
         """Return the health findings, most severe first. Raises Failure."""
         reading = self.reading
         if reading.part is not None:
-            return findings_at_a_glance(self.glance, A_PART)
+            return findings_from_status(self.brief_status, A_PART)
         if reading.outlined is not None:
-            return findings_at_a_glance(self.glance, OUTLINED, reading.checked)
+            return findings_from_status(self.brief_status, OUTLINED, reading.checked)
         # Only the complete status has the bans, which decide whether a failed probe matters.
-        probe_failed = any(each.probe_failures for top in self.glance.resources for each in top.primitives())
-        status = replace(self.glance, bans=self.status.bans) if probe_failed else self.glance
+        probe_failed = any(each.probe_failures for top in self.brief_status.resources for each in top.primitives())
+        status = replace(self.brief_status, bans=self.status.bans) if probe_failed else self.brief_status
         standing = names_to_explain(status)
-        why = standstills(self._decided, standing) if standing else {}
+        why = explain_inactive(self._decided, standing) if standing else {}
         reports = self.configured.reports
         return all_findings(reading.document, status, reports, leftovers(self.copy), why, reading.checked)
 
@@ -184,7 +184,7 @@ class Picture:
         return self._decide(complete=True)
 
     def _decide(self, *, complete: bool) -> Cluster:
-        with paused_collector():
+        with paused_gc():
             cluster, self._undecided = self._undecided or self._read(), None
             return finish(cluster, complete=complete).cluster
 
@@ -210,7 +210,7 @@ class Picture:
         decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
         if decide is None:
             return planned_steps(self.summary)
-        with paused_collector():
+        with paused_gc():
             return planned_steps(summarize(decide(self.at)))
 
     def explanation(self, resource: str, node: str = "") -> Explanation:
@@ -225,7 +225,7 @@ class Picture:
         """Return a node's capacity (None if unset) and usage for each utilization attribute."""
         if self.reading.document.root.find("configuration//utilization") is None:
             return {}
-        with paused_collector():
+        with paused_gc():
             found = next(each for each in self._read().nodes if each.name == node)
         used: Counter[str] = Counter()
         for resource in found.running:
@@ -236,10 +236,10 @@ class Picture:
         """Return a status that has the full operation history of the given primitives. Raises Failure."""
         if "status" in vars(self):
             return self.status
-        with paused_collector():
-            return operations_of(self.reading.document, self._decided, resources)
+        with paused_gc():
+            return status_with_history(self.reading.document, self._decided, resources)
 
-    def ways_out(self, resource: str) -> list[Remedy]:
+    def remedies(self, resource: str) -> list[Remedy]:
         """Return the remedies that could allow a resource to run again."""
         if not self.is_whole:
             return []
@@ -247,44 +247,44 @@ class Picture:
             explanation = engine.explain(self._decided, resource)
         except engine.NothingToExplain:
             return []
-        return ways_out(explanation.decisive_part) if explanation.parts else []
+        return remedies_for(explanation.decisive_part) if explanation.parts else []
 
 
-class Watcher:
+class SnapshotCache:
     """Provides the latest snapshot of a source, reusing it until the source changes."""
 
     def __init__(
-        self, origin: ClusterOrigin, outline: Callable[[Reading | None], Reading | None] = lambda _: None
+        self, origin: ClusterOrigin, outline: Callable[[LoadedCib | None], LoadedCib | None] = lambda _: None
     ) -> None:
         """Create the cache. `outline` reads a cheaper summary, or returns None if the full CIB should be used."""
         self._origin, self._outline = origin, outline
-        self._picture: Picture | None = None
-        self._outlined: Picture | None = None
+        self._picture: Snapshot | None = None
+        self._outlined: Snapshot | None = None
 
     @property
     def backend(self) -> Backend | None:
         return self._origin.backend
 
-    def overview(self) -> Picture:
+    def overview(self) -> Snapshot:
         """Return a snapshot with at least the nodes and services, for the Status page. Raises Failure."""
         known = self._outlined
         reading = self._outline(known.reading if known is not None else None)
         if reading is None:
             self._outlined = None
-            return self.picture()
+            return self.snapshot()
         if known is None or reading is not known.reading:
-            known = self._outlined = Picture(reading)
+            known = self._outlined = Snapshot(reading)
         known.contact = self._origin.contact
         return known
 
-    def picture(self) -> Picture:
+    def snapshot(self) -> Snapshot:
         """Return a snapshot of the current CIB. Raises Failure."""
         known = self._picture
         reading = self._origin.read(known.reading if known is not None else None)
         if known is None or reading is not known.reading:
             configured = (
-                known.configured if known is not None and known.configured.holds_for(reading.document) else None
+                known.configured if known is not None and known.configured.is_valid_for(reading.document) else None
             )
-            known = self._picture = Picture(reading, configured)
+            known = self._picture = Snapshot(reading, configured)
         known.contact = self._origin.contact
         return known

@@ -15,43 +15,43 @@ import sys
 import msgspec
 from uvicorn import Server
 
-from console.page_thread import Engine
+from console.page_thread import PageThread
 from console.privileged.client import PrivilegedClient
-from console.privileged.serving import Handed, Serving
+from console.privileged.serving import InheritedDescriptors, WebSettings
 from console.web import pages
 from console.web.application import application
-from console.web.below_path import BelowPath
+from console.web.below_path import UrlPrefixMiddleware
 from console.web.connection_limits import ConnectionLimits
 from console.web.guard import RequestGuard
-from console.web.listener import let_callers_in
+from console.web.listener import accept_connections
 from console.web.login import NodeAuthenticator
-from console.web.other_consoles import Peers, show_nodes
+from console.web.other_consoles import Peers, use_node_certificate
 from console.web.server import configuration
-from console.web.subjects import Subjects
+from console.web.subjects import Subscriptions
 from crmd.remote_access.limits import block_of
 
 
-async def serve(handed: Handed, how: Serving) -> None:
+async def serve(handed: InheritedDescriptors, how: WebSettings) -> None:
     """Serve HTTPS until the privileged process exits or this process is terminated."""
-    privileged, engine = PrivilegedClient(socket.socket(fileno=handed.channel)), Engine()
+    privileged, engine = PrivilegedClient(socket.socket(fileno=handed.channel)), PageThread()
     listener = socket.socket(fileno=handed.port)
     peers = Peers(privileged, listener.getsockname()[1], how.addresses)
-    subjects = Subjects(how.node, privileged, engine, peers)
+    subjects = Subscriptions(how.node, privileged, engine, peers)
     guard = RequestGuard(application(engine, handed.memory), (), NodeAuthenticator(privileged, subjects))
-    answering = BelowPath(guard, how.path) if how.path else guard
+    answering = UrlPrefixMiddleware(guard, how.path) if how.path else guard
     config = configuration(answering, certificate=f"/proc/self/fd/{handed.certificate}", proxy=how.proxy)
     config.load()
     os.close(handed.certificate)
     if config.ssl is not None:
-        show_nodes(config.ssl, f"/proc/self/fd/{handed.for_nodes}")
+        use_node_certificate(config.ssl, f"/proc/self/fd/{handed.for_nodes}")
     os.close(handed.for_nodes)
     pages.load_all()
-    _give_up_rights(how.uid, how.gid)
+    _drop_privileges(how.uid, how.gid)
     server = Server(config)
-    resting = asyncio.create_task(subjects.rest())
+    resting = asyncio.create_task(subjects.close_idle())
     serving = asyncio.create_task(server.serve([]))
     callers = ConnectionLimits([block_of(how.proxy)] if how.proxy else ())
-    taking = asyncio.create_task(let_callers_in(listener, server, callers))
+    taking = asyncio.create_task(accept_connections(listener, server, callers))
     await asyncio.wait(
         (serving, taking, asyncio.create_task(privileged.gone.wait())), return_when=asyncio.FIRST_COMPLETED
     )
@@ -62,7 +62,7 @@ async def serve(handed: Handed, how: Serving) -> None:
     await subjects.end()
 
 
-def _give_up_rights(uid: int, gid: int) -> None:
+def _drop_privileges(uid: int, gid: int) -> None:
     """Permanently switch to the given user and group, if running as root."""
     if os.geteuid() == 0:
         os.setgroups([])
@@ -74,7 +74,9 @@ def main(arguments: list[str]) -> int:
     """Return the exit status."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The privileged process handles Ctrl-C.
     handed, how = arguments
-    asyncio.run(serve(msgspec.json.decode(handed, type=Handed), msgspec.json.decode(how, type=Serving)))
+    asyncio.run(
+        serve(msgspec.json.decode(handed, type=InheritedDescriptors), msgspec.json.decode(how, type=WebSettings))
+    )
     return 0
 
 

@@ -10,7 +10,7 @@ from heartbeat.messages import ClusterSettings, Quorum
 from ipc.notice import Notices, Topic
 
 
-def sentences(
+def cluster_notices(
     options: ClusterOptions,
     cluster: ClusterSettings,
     quorum: Quorum,

@@ -13,7 +13,7 @@ _NO_PART_OF_A_NAME = re.compile(r"[^\w.+@:-]")
 
 
 @dataclass(frozen=True, slots=True)
-class Asker:
+class Requester:
     """The program and user that sent a request."""
 
     user: str
@@ -27,7 +27,7 @@ class Asker:
     acts_for: str = ""
     """The user whose permissions apply, if the account asked to act as another user."""
 
-    def told(self, node: str) -> str:
+    def describe(self, node: str) -> str:
         """Return a description of the client, such as `stonith_admin.1234 (root on node1)`."""
         program = f"{self.program}.{self.pid}" if self.pid else self.program
         user = f"{self.user} for {self.acts_for}" if self.acts_for else self.user

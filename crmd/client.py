@@ -85,7 +85,7 @@ BUSY_S = 10.0
 """How long to retry a connection while the controller's listen queue is full."""
 BUSY_PAUSE_S = 0.02
 """The delay between connection attempts."""
-LAST_WORDS_S = 1.0
+CLOSING_ERROR_S = 1.0
 _GRACE_S = 10.0
 """The additional time to wait for a reply after a request's own timeout."""
 
@@ -328,7 +328,7 @@ class Client:
         timeout_s = max(self._timeout_s, limit_ms / 1000 + _GRACE_S if limit_ms else 0)
         while True:
             reply = _receive(self._connection, timeout_s)
-            if reply.id == request.id or _ends(reply):
+            if reply.id == request.id or _closes_connection(reply):
                 return _expect(reply, kind)
 
 
@@ -350,7 +350,7 @@ def _expect(reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
     return reply
 
 
-def _ends(reply: ClientReply) -> bool:
+def _closes_connection(reply: ClientReply) -> bool:
     """Return whether the reply is an error that closes the connection, and therefore answers any request."""
     return isinstance(reply, Failed) and reply.id == 0
 
@@ -375,20 +375,20 @@ def _send(connection: FramedSocket, request: ClientRequest) -> None:
     try:
         connection.send(encode(request))
     except Unreachable as error:
-        said = _last_words(connection)
+        said = _closing_error(connection)
         if said is not None:
             raise ClientError(said.rc, said.text, said.details) from error
         raise NotConnected(str(error)) from error
 
 
-def _last_words(connection: FramedSocket) -> Failed | None:
+def _closing_error(connection: FramedSocket) -> Failed | None:
     """Return the error that the controller sent before closing the connection, if any."""
-    connection.set_timeout(LAST_WORDS_S)
+    connection.set_timeout(CLOSING_ERROR_S)
     try:
         reply = decode_reply(connection.receive())
     except (OSError, MalformedClientMessage):
         return None
-    return reply if isinstance(reply, Failed) and _ends(reply) else None
+    return reply if isinstance(reply, Failed) and _closes_connection(reply) else None
 
 
 def _receive(connection: FramedSocket, timeout_s: float | None) -> ClientReply:

@@ -26,7 +26,7 @@ from crmd.dc import emptying
 from crmd.dc.coordinator import Coordinator
 from crmd.dc.join import JOIN_TIMER
 from crmd.dc.outbox import Happened
-from crmd.dc.tool_requests import told_of_fencing
+from crmd.dc.tool_requests import fencing_reply
 from crmd.dc_term import DcTerm, EarlierTerms
 from crmd.events import (
     ClientAsked,
@@ -103,7 +103,7 @@ from crmd.peer_messages import (
 )
 from crmd.serving.requests import ToolWrite
 from crmd.states import FsaAction, FsaInput, State, StateMachine
-from crmd.timers import Timers, Whose, timer_of
+from crmd.timers import TimerOwner, Timers, timer_of
 from heartbeat.file_changes import FilesTaken
 from heartbeat.messages import (
     Delivered,
@@ -126,7 +126,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 from stonith.fencer import Fencer
 
-_LIMITS_FOR_OTHERS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIMER)
+_PEER_TIMEOUTS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIMER)
 
 
 class Controller:
@@ -144,10 +144,10 @@ class Controller:
         self._inbox: deque[PeerMessage] = deque()
         """Messages that this node sent to itself."""
         self._outbox: Outbox[PartEffect] = Outbox()
-        self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_know, self._is_recorded)
+        self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_support, self._is_recorded)
         self._dc: DcTerm | None = None
         self._handover = EarlierTerms(settings.last_transition)
-        self._told: ClusterState | None = None
+        self._published_state: ClusterState | None = None
 
     # Public interface
 
@@ -156,18 +156,18 @@ class Controller:
         member = self._member
         self._now = now
         member.cib.wall = (now + self._offset_ms) // 1000
-        self._take(event)
-        self._carry_out()
+        self._dispatch(event)
+        self._flush_outbox()
         self._settle()
-        if member.local_fencer.own_end:
-            member.leaving.fenced_alive(member.local_fencer.own_end)
+        if member.local_fencer.fenced_alive_reason:
+            member.leaving.fenced_alive(member.local_fencer.fenced_alive_reason)
         if member.leaving.due and self.state is not State.STOPPING:
             self._input(FsaInput.LEAVE)
-        member.leaving.tell_waits(gone=self.state is State.STOPPING)
-        if (state := self.cluster_state()) != self._told:
-            self._told = state
+        member.leaving.report_progress(gone=self.state is State.STOPPING)
+        if (state := self.cluster_state()) != self._published_state:
+            self._published_state = state
             self._outbox.put(StateChanged(state))
-        self._carry_out()
+        self._flush_outbox()
         effects, self._effects = self._effects, []
         return effects
 
@@ -218,7 +218,7 @@ class Controller:
         membership, status, dc = self._member.membership, self._member.follower.status, self._dc
         version = self.document.version
         if dc is not None or status is None:
-            notices = self._advice()
+            notices = self._notices()
             texts, topics = tuple(notices), tuple(notices.values())
         else:
             texts, topics = status.advice, status.topics
@@ -236,7 +236,7 @@ class Controller:
             advice=texts,
             topics=topics,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
-            all_know=tuple(filter(self._all_know, ABILITIES)),
+            all_know=tuple(filter(self._all_support, ABILITIES)),
             node_ids=membership.settings.node_ids,
         )
 
@@ -244,12 +244,12 @@ class Controller:
     def _allows_writes(self) -> bool:
         return self._member.membership.quorum.allows_writes(self._member.local_replica.point.stamp.view)
 
-    def _advice(self) -> Notices:
+    def _notices(self) -> Notices:
         """Return the status notices from this node's point of view."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
-        waiting_for = emptying.sentences(membership.emptying, fencing=options.stonith_enabled)
+        waiting_for = emptying.drain_notices(membership.draining, fencing=options.stonith_enabled)
         waiting_for += advice.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
-        return dict.fromkeys(waiting_for, OTHER) | advice.sentences(
+        return dict.fromkeys(waiting_for, OTHER) | advice.cluster_notices(
             options,
             membership.settings,
             replace(membership.quorum, config_writes=self._allows_writes),
@@ -259,9 +259,9 @@ class Controller:
             dc.coordinator.advice if dc is not None else {},
         )
 
-    def _all_know(self, ability: str) -> bool:
+    def _all_support(self, ability: str) -> bool:
         if self._dc is not None:
-            return self._dc.coordinator.join.all_know(ability)
+            return self._dc.coordinator.join.all_support(ability)
         follower = self._member.follower
         return follower.serving and follower.status is not None and ability in follower.status.all_know
 
@@ -270,7 +270,7 @@ class Controller:
 
     # events
 
-    def _take(self, event: Event) -> None:
+    def _dispatch(self, event: Event) -> None:
         now, member, dc = self._now, self._member, self._dc
         match event:
             case FromHeartbeat(message):
@@ -295,11 +295,11 @@ class Controller:
                 if dc is not None:
                     dc.coordinator.schedule_failed(request, reason, now)
             case ClientAsked():
-                member.asked(event, now)
+                member.on_client_request(event, now)
             case Persisted() | PersistFailed() | Examined() | TriedOut() | DocumentRead():
                 member.local_replica.done(event, now)
             case ErrandDone(sender, number, reply):
-                self._outbox.say(sender, ForwardAnswer(number, reply))
+                self._outbox.send(sender, ForwardAnswer(number, reply))
             case WallClock(offset_ms):
                 self._offset_ms = offset_ms
                 member.cib.wall = (now + offset_ms) // 1000
@@ -341,20 +341,20 @@ class Controller:
             case PeerProcess(node, peer_state):
                 member.peer(node, peer_state, self.state, now)
             case NodesEmptying(nodes, stop_failed):
-                member.membership.emptying, member.membership.stop_failed = nodes, stop_failed
+                member.membership.draining, member.membership.stop_failed = nodes, stop_failed
                 if dc is not None:
-                    dc.emptying(nodes, now)
+                    dc.on_nodes_draining(nodes, now)
             case SelfResets(nodes):
                 member.own_resets(nodes, now)
                 if dc is not None and nodes:
-                    dc.coordinator.nodes_reset_themselves(now)
+                    dc.coordinator.record_watchdog_fencing(now)
             case SettingsChanged(settings):
                 member.membership.settings = settings
-                member.cib.take_settings(settings)
+                member.cib.apply_settings(settings)
             case StopRequested(reason):
-                member.leaving.asked(reason, now)
+                member.leaving.request(reason, now)
             case FilesTaken():
-                member.files.taken(message, member.follower.term, member.local_replica.disk_failure)
+                member.files.on_result(message, member.follower.term, member.local_replica.disk_failure)
             case Delivered(sender, view, payload):
                 self._delivered(sender, view, payload)
             case _:
@@ -362,36 +362,36 @@ class Controller:
 
     def _timer(self, name: str) -> None:
         now, timer, member = self._now, timer_of(name), self._member
-        if timer in _LIMITS_FOR_OTHERS and (again := self._timers.put_off(name, now)) is not None:
+        if timer in _PEER_TIMEOUTS and (again := self._timers.postpone(name, now)) is not None:
             self._effects.append(again)
             return
         self._timers.fired(name)
         if timer is None:
             core = member.local_replica if name.startswith(TIMER_PREFIX) else member.local_fencer
             core.fired(name, now)
-        elif timer.whose is not Whose.DC:
+        elif timer.whose is not TimerOwner.DC:
             member.expired(timer, self.state, now, is_dc=self.is_dc)
         elif self._dc is not None:
-            self._dc.expired(timer, self.state, self._advice, now)
+            self._dc.expired(timer, self.state, self._notices, now)
 
     # Effects of the components
 
-    def _carry_out(self) -> None:
+    def _flush_outbox(self) -> None:
         """Perform the queued effects in order. Effects that result from one are performed before the next."""
         for effect in take(self._outbox):
             self._perform(effect)
             if self._outbox.effects:
-                self._carry_out()
+                self._flush_outbox()
 
     def _settle(self) -> None:
         """Process local messages and advance the DC until no immediate work remains."""
         while True:
-            self._member.go_on(self._now)
-            self._carry_out()
+            self._member.advance(self._now)
+            self._flush_outbox()
             self._perform_dc()
             if self._inbox:
                 self._peer_message(self._me, self._inbox.popleft())
-                self._carry_out()
+                self._flush_outbox()
                 continue
             if self._dc is None:
                 return
@@ -403,11 +403,11 @@ class Controller:
         """Perform the DC's pending effects, and return whether there were any."""
         dc, done = self._dc, False
         while dc is not None and dc is self._dc and dc.perform_next(self._now):
-            self._carry_out()
+            self._flush_outbox()
             done = True
         if self._member.local_replica.commit_due:
             self._member.local_replica.commit(self._now)
-            self._carry_out()
+            self._flush_outbox()
             done = True
         return done
 
@@ -415,16 +415,16 @@ class Controller:
         now, member, dc = self._now, self._member, self._dc
         match effect:
             case Say(to, message):
-                self._say(to, message)
+                self._send(to, message)
             case TellDc(message):
                 if self.dc:
-                    self._say((self.dc,), message)
+                    self._send((self.dc,), message)
             case Happened(happened):
                 self._input(happened)
             case RoundBegan() | WonElection() | LostElection() | VotedLate():
-                self._of_election(effect)
+                self._on_election_effect(effect)
             case TableHere(table):
-                member.follower.table_here(table, member.is_leaving)
+                member.follower.on_resource_table(table, member.is_leaving)
             case RanHere(answer):
                 member.ran(answer, now)
             case LetGo():
@@ -436,22 +436,22 @@ class Controller:
                     dc.coordinator.peer(node, peer_state, self.state, now)
             case FencingOver(asked=asked, done=done):
                 if dc is not None and asked.term == dc.term:
-                    dc.fencing_over(effect, now)
+                    dc.on_fencing_result(effect, now)
                 elif asked.origin:  # Reply even after the term has ended, because losing the fenced node ends it.
-                    self._outbox.say(asked.origin, ForwardAnswer(asked.number, told_of_fencing(done)))
+                    self._outbox.send(asked.origin, ForwardAnswer(asked.number, fencing_reply(done)))
             case ToolWrite(_, requests, user, program, force):
                 member.local_replica.write(effect, requests, now, user=user, client=program, force=force)
             case (
                 WriteEnded() | OthersChanged() | ConfigurationHere() | ReplicaInStep() | CibAdopted() | NodesCommitted()
             ):
-                self._of_replica(effect)
+                self._on_replica_effect(effect)
             case SetTimer() | CancelTimer():
-                self._timers.asked(effect)
+                self._timers.record(effect)
                 self._effects.append(effect)
             case _:
                 self._effects.append(effect)
 
-    def _of_election(self, effect: ElectionEffect) -> None:
+    def _on_election_effect(self, effect: ElectionEffect) -> None:
         match effect:
             case RoundBegan(round_, reason):
                 self._outbox.note("info", "election.round", f"election round {round_}: {reason}", round=round_)
@@ -467,7 +467,7 @@ class Controller:
                 elif self._member.follower.is_new_controller(node, incarnation):
                     self._member.election.next_round(f"the controller of the DC {node} restarted", self._now)
 
-    def _of_replica(self, effect: CibEffect) -> None:
+    def _on_replica_effect(self, effect: CibEffect) -> None:
         now, member, dc = self._now, self._member, self._dc
         match effect:
             case WriteEnded(DcWrite() as writer, outcome):
@@ -483,7 +483,7 @@ class Controller:
                 if dc is not None:
                     dc.others_changed(effect, now)
             case ConfigurationHere():
-                member.cib.numbers.look(self.document)
+                member.cib.numbers.observe(self.document)
                 if dc is not None and self._allows_writes:
                     dc.coordinator.register.keep_numbers()
                 if dc is not None:
@@ -498,11 +498,11 @@ class Controller:
                     dc.adopted(now, ok=ok)
             case NodesCommitted(nodes):
                 if dc is not None:
-                    dc.tell_voters(nodes)
-                self._carry_out()
-                self._voters(nodes)
+                    dc.broadcast_voters(nodes)
+                self._flush_outbox()
+                self._set_voters(nodes)
 
-    def _voters(self, nodes: tuple[str, ...]) -> None:
+    def _set_voters(self, nodes: tuple[str, ...]) -> None:
         """Adopt a new list of voters and pass it to the cluster stack."""
         if nodes and nodes != self._member.cib.voters:
             self._member.cib.voters = nodes
@@ -514,14 +514,14 @@ class Controller:
 
     def _input(self, happened: FsaInput) -> None:
         before = self.state
-        entry = self._machine.take(happened)
+        entry = self._machine.apply(happened)
         if entry.state is not before:
             self._outbox.note("info", "fsa", f"{before.value} -> {entry.state.value} ({happened.value})")
         for action in entry.actions:
             self._act(action)
-            self._carry_out()
+            self._flush_outbox()
         if self._dc is not None and entry.state is not before:
-            self._dc.coordinator.tell(self.state, self._advice())
+            self._dc.coordinator.publish_status(self.state, self._notices())
 
     def _act(self, action: FsaAction) -> None:
         now, member = self._now, self._member
@@ -536,7 +536,7 @@ class Controller:
                 if self._dc is not None:
                     dc, self._dc = self._dc, None
                     self._handover = dc.end()
-                self._outbox.cancel(*self._timers.of(Whose.DC))
+                self._outbox.cancel(*self._timers.owned_by(TimerOwner.DC))
             case FsaAction.FORGET_DC:
                 follower.forget_dc()
                 member.clients.no_dc()
@@ -550,7 +550,7 @@ class Controller:
                 election.standing = Candidacy(is_dc=False, served=0)
                 member.local_replica.role(RoleChanged("none"), now)
                 member.clients.no_dc()
-                self._carry_out()
+                self._flush_outbox()
                 follower.answer_offer(member.is_leaving, now)
             case FsaAction.SERVE:
                 follower.serve(quorate=membership.quorum.quorate)
@@ -566,20 +566,20 @@ class Controller:
                     member.connections.joined(now)
                 member.was_recorded()
                 if membership.own_resets:
-                    self._coordinator.nodes_reset_themselves(now)
+                    self._coordinator.record_watchdog_fencing(now)
                 member.clients.new_dc(self._me)
             case FsaAction.COMPUTE:
                 self._coordinator.compute()
             case FsaAction.EXECUTE:
                 self._coordinator.execute()
             case FsaAction.REST:
-                self._coordinator.rest(now)
+                self._coordinator.enter_idle(now)
             case FsaAction.DEPART:
                 # Prevent a pending timer from starting another election round.
                 election.leave()
                 self._outbox.cancel(LEAVE_TIMER)
                 number = membership.view.number if membership.view is not None else 0
-                self._outbox.put(ToHeartbeat(member.leaving.last_word(number)))
+                self._outbox.put(ToHeartbeat(member.leaving.stop_ready_message(number)))
             case FsaAction.INTEGRATE:
                 pass
             case _:
@@ -607,7 +607,7 @@ class Controller:
 
     # Messages between controllers
 
-    def _say(self, to: tuple[str, ...], message: PeerMessage) -> None:
+    def _send(self, to: tuple[str, ...], message: PeerMessage) -> None:
         view = self._member.membership.view
         if view is None:
             return
@@ -626,7 +626,7 @@ class Controller:
         except PeerMessageError as error:
             self._outbox.note("warning", "peer.garbled", f"dropped an invalid message from {sender.name}: {error}")
             return
-        self._member.follower.heard(sender.name, self._now)
+        self._member.follower.record_activity(sender.name, self._now)
         self._peer_message(sender.name, message)
 
     def _peer_message(self, sender: str, message: PeerMessage) -> None:
@@ -639,18 +639,18 @@ class Controller:
                     member.election.next_round(f"{sender} has accepted another DC", now)
             case VotersCommitted(term, nodes):
                 if term == member.follower.term:
-                    self._voters(nodes)
+                    self._set_voters(nodes)
             case Forward() | ForwardAnswer():
                 if not member.forwarded(sender, message, now) and dc is not None:
-                    dc.heard(sender, message, self.state, now)
+                    dc.on_message(sender, message, self.state, now)
             case JoinRequest() | CibHere() | JoinConfirm() | OrderDone() | Results() | FilesAnswer() | OfRemote():
                 if dc is not None:
-                    dc.heard(sender, message, self.state, now)
+                    dc.on_message(sender, message, self.state, now)
             case Reached(node) if dc is not None:
                 dc.coordinator.remotes.reached(sender, node, now)
-                member.heard(sender, message, now)
+                member.on_message(sender, message, now)
             case _:
-                member.heard(sender, message, now)
+                member.on_message(sender, message, now)
 
     def _offered(self, sender: str, offer: Offer) -> None:
         follower, election = self._member.follower, self._member.election
@@ -660,11 +660,11 @@ class Controller:
         if offer.term.round > election.round:
             # Enter the offer's round first, which discards all state of the previous DC, including its offers.
             election.accept(offer.term.round, self._now)
-            self._carry_out()
+            self._flush_outbox()
         if follower.judge_offer(sender, offer) is OfferVerdict.REFUSE:
             if self._dc is not None and offer.term.round == self._dc.term.round:
                 election.next_round("two nodes claim to be DC in the same election round", self._now)
             return
         election.accept(offer.term.round, self._now)
-        self._carry_out()
+        self._flush_outbox()
         self._input(FsaInput.OFFER)

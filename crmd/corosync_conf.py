@@ -26,9 +26,9 @@ _FIRST = (
     "# Written by Pacekeeper, which keeps it up to date, for programs that read this file. No cluster runs by it.\n"
 )
 _ADDRESS = re.compile(r"^\s*(?:ring\d_addr|bindnetaddr|mcastaddr):\s*(\S+)", re.MULTILINE)
-NAMELESS = "hacluster"
+DEFAULT_CLUSTER_NAME = "hacluster"
 """The cluster name that is reported if the cluster-name option is not set."""
-LOOK_S = 60.0
+RECHECK_S = 60.0
 """The interval for rechecking the file, because a package installation may replace it or create its directory."""
 
 
@@ -61,7 +61,7 @@ class CorosyncConf:
         told = ""
         while True:
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), LOOK_S)
+                await asyncio.wait_for(self._changed.wait(), RECHECK_S)
             self._changed.clear()
             try:
                 await asyncio.to_thread(write, self._root, self._text)
@@ -77,7 +77,7 @@ def text_of(document: Document, deadtime_ms: int) -> str:
     members = [node for node in nodes(document) if node.kind == "member"]
     told = [f"ring0_addr: {node.uname}\n        name: {node.uname}\n        nodeid: {node.id}" for node in members]
     listed = "".join(f"    node {{\n        {lines}\n    }}\n" for lines in told)
-    name = cluster_options(document).values.get("cluster-name") or NAMELESS
+    name = cluster_options(document).values.get("cluster-name") or DEFAULT_CLUSTER_NAME
     two = "    two_node: 1\n" if len(members) == 2 else ""
     return (
         f"{_FIRST}totem {{\n    version: 2\n    cluster_name: {' '.join(name.split())}\n    transport: udpu\n"
@@ -98,31 +98,31 @@ def write(root: Path, text: str) -> None:
     if found == text or not runs_no_cluster(found):
         return
     if found and not found.startswith(_FIRST):
-        replace_file(_aside(path), path.read_bytes(), 0o644)
+        replace_file(_backup_path(path), path.read_bytes(), 0o644)
     replace_file(path, text.encode(), 0o644)
 
 
-def give_back(root: Path) -> None:
+def restore_original(root: Path) -> None:
     """Remove the generated corosync.conf and restore the original, if any. Raise `OSError` on failure."""
     path = root / FILE.relative_to("/")
     with suppress(FileNotFoundError):
         if path.read_text(errors="replace").startswith(_FIRST):
-            if _aside(path).exists():
-                _aside(path).replace(path)
+            if _backup_path(path).exists():
+                _backup_path(path).replace(path)
             else:
                 path.unlink()
 
 
 def runs_no_cluster(text: str) -> bool:
     """Return whether a corosync.conf is generated or only an example, and can therefore be replaced safely."""
-    return text.startswith(_FIRST) or _is_nobodys(text)
+    return text.startswith(_FIRST) or _is_placeholder(text)
 
 
-def _aside(path: Path) -> Path:
+def _backup_path(path: Path) -> Path:
     return path.with_name(f"{path.name}.distrib")
 
 
-def _is_nobodys(text: str) -> bool:
+def _is_placeholder(text: str) -> bool:
     """Return whether a corosync.conf is empty or contains only loopback addresses."""
     addresses = _ADDRESS.findall(text)
     return not text.strip() or (bool(addresses) and all(map(_is_loopback, addresses)))

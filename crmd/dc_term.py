@@ -26,12 +26,12 @@ from crmd.dc.coordinator import (
     Hold,
 )
 from crmd.dc.dampening import DAMPEN_TIMER
-from crmd.dc.emptying import holds_back
+from crmd.dc.emptying import blocks_scheduling
 from crmd.dc.execution import PATIENCE_TIMER, Execution
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
 from crmd.dc.foreign_operations import FOREIGN_TIMER
 from crmd.dc.ha_cf_rollout import FILES_TIMER
-from crmd.dc.head_start import head_start_ms
+from crmd.dc.head_start import fencing_delay_ms
 from crmd.dc.join import JOIN_TIMER, Join
 from crmd.dc.outbox import (
     AdoptCib,
@@ -47,14 +47,14 @@ from crmd.dc.outbox import (
 )
 from crmd.dc.remote.nodes import REMOTE_TIMER
 from crmd.dc.remote.routes import Routes
-from crmd.dc.resets import Resets
+from crmd.dc.resets import ClusterFencingStatus
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
 from crmd.dc.withheld import WITHHELD_TIMER
 from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
 from crmd.local_member import LocalMember
 from crmd.local_replica import DcWrite, OthersChanged, dc_role
-from crmd.member.local_fencer import Asked, FencingOver
+from crmd.member.local_fencer import FencingOrigin, FencingOver
 from crmd.messages import ClusterState, Failed, UpdateAttribute
 from crmd.outbox import Common, Outbox, take
 from crmd.peer_messages import (
@@ -116,17 +116,17 @@ class DcTerm:
         self._membership = member.membership
         self._cib = member.cib
         self._before = before
-        self._asked = DcOutbox()
+        self._dc_outbox = DcOutbox()
         self._open: deque[DcEffect | Common] = deque()
         """Effects taken from the DC's outbox but not yet performed."""
         self._told_voters: tuple[tuple[str, ...], tuple[str, ...]] | None = None
         """The recipients and contents of the last voter list that was broadcast."""
-        self._life = Member(self._me, member.membership.lives[self._me])
+        self._incarnation = Member(self._me, member.membership.generations[self._me])
         self.coordinator = self._new_coordinator(settings)
 
     def _new_coordinator(self, settings: ControllerSettings) -> Coordinator:
-        outbox, term, me, cib = self._asked, self.term, self._life, self._cib
-        resets = Resets(self._membership.last_seen)
+        outbox, term, me, cib = self._dc_outbox, self.term, self._incarnation, self._cib
+        resets = ClusterFencingStatus(self._membership.last_seen)
         cluster = self._membership.settings
         # A member may stall for almost deadtime and must still be able to reply afterwards.
         settings = replace(settings, join_bound_ms=max(settings.join_bound_ms, cluster.deadtime_ms + AWAKE_MS))
@@ -160,7 +160,9 @@ class DcTerm:
         text = f"{self._me} is DC (membership {term.view}, election round {term.round})"
         self._outbox.note("notice", "dc.elected", text, dc=self._me)
         known = self._before.known if continuing else {}
-        own = follower.request(term, None, self._member.is_leaving) if known.get(self._me) == self._life else None
+        own = (
+            follower.request(term, None, self._member.is_leaving) if known.get(self._me) == self._incarnation else None
+        )
         self.coordinator.begin(
             members.view.members,
             members.peers,
@@ -169,7 +171,7 @@ class DcTerm:
             known,
             self._before.term,
             members.left,
-            max(self._stop_grace(), self._start_of_others()),
+            max(self._stop_grace(), self._startup_hold()),
             now,
         )
         if own is None:
@@ -179,12 +181,12 @@ class DcTerm:
         """Return the scheduling delay that gives lost nodes time to stop their resources."""
         return Hold(self._membership.hold_until, "for stop-grace to expire")
 
-    def _start_of_others(self) -> Hold:
+    def _startup_hold(self) -> Hold:
         """Return the dc-deadtime delay, which lets unseen nodes finish booting instead of being fenced.
 
         Nodes that the cluster stack knows to be down are not awaited, even if this controller has never seen them.
         """
-        seen = (*self._membership.lives, *self._membership.left)
+        seen = (*self._membership.generations, *self._membership.left)
         unseen = [name for name in self._cib.voters if name not in seen]
         until = self._member.started + self._cib.options().dc_deadtime_ms if unseen else 0
         return Hold(Milliseconds(until), f"for {', '.join(unseen)} to come up (dc-deadtime)")
@@ -201,11 +203,11 @@ class DcTerm:
 
         Members resend other requests to the next DC, but never fencing requests, which could then run twice.
         """
-        open_effects = [*self._open, *take(self._asked)]
+        open_effects = [*self._open, *take(self._dc_outbox)]
         begun_never = [(each.origin, each.number) for each in open_effects if isinstance(each, FenceForTool)]
         for origin, number in (*begun_never, *dc.clients.unserved_fencings()):
             text = "the DC changed before fencing had started; try again"
-            self._outbox.say(origin, ForwardAnswer(number, Failed(0, exit_codes.TRY_AGAIN, text)))
+            self._outbox.send(origin, ForwardAnswer(number, Failed(0, exit_codes.TRY_AGAIN, text)))
 
     # Effects
 
@@ -215,7 +217,7 @@ class DcTerm:
         Effects are performed one at a time, because any of them may end the term and invalidate the rest.
         """
         if not self._open:
-            self._open.extend(take(self._asked))
+            self._open.extend(take(self._dc_outbox))
         if not self._open:
             return False
         self._perform(self.coordinator, self._open.popleft(), now)
@@ -231,12 +233,12 @@ class DcTerm:
                 self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy))
             case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
                 spare_ms = (
-                    0 if action == "on" or delay_ms or self._cib.is_remote(target) else self._head_start_ms(target)
+                    0 if action == "on" or delay_ms or self._cib.is_remote(target) else self._fencing_delay_ms(target)
                 )
                 told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)
                 if action != "on" and target not in self._membership.names:
                     why = unheard(target, told) or why
-                asked = Asked(dc.term, number, why=why)
+                asked = FencingOrigin(dc.term, number, why=why)
                 self._member.local_fencer.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
             case FenceForTool():
                 self._fence_for_tool(dc, effect, now)
@@ -249,20 +251,24 @@ class DcTerm:
             case _:
                 self._outbox.put(effect)
 
-    def _head_start_ms(self, target: str) -> int:
+    def _fencing_delay_ms(self, target: str) -> int:
         members = self._membership
 
         def running_on(node: str) -> int:
             names = {entry.resource for entry in self._cib.history(node)}
             return sum(runs(self._cib.history(node, name)) for name in names)
 
-        return head_start_ms(members.quorum, members.names, self._me, target, running_on)
+        return fencing_delay_ms(members.quorum, members.names, self._me, target, running_on)
 
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
-        asked = Asked(dc.term, effect.number, effect.origin, effect.asker)
-        if effect.confirmed and self._cib.is_remote(effect.target) and dc.execution.routes.takes_orders(effect.target):
+        asked = FencingOrigin(dc.term, effect.number, effect.origin, effect.asker)
+        if (
+            effect.confirmed
+            and self._cib.is_remote(effect.target)
+            and dc.execution.routes.accepts_requests(effect.target)
+        ):
             text = f"cannot confirm {effect.target} as down: it is still connected to the cluster"
-            self._outbox.say(effect.origin, ForwardAnswer(effect.number, Failed(0, 1, text)))
+            self._outbox.send(effect.origin, ForwardAnswer(effect.number, Failed(0, 1, text)))
             return
         if effect.confirmed:
             self._member.local_fencer.confirm(asked, effect.target, now)
@@ -283,35 +289,35 @@ class DcTerm:
 
     # Events
 
-    def heard(self, sender: str, message: ToDc, state: State, now: Milliseconds) -> None:
+    def on_message(self, sender: str, message: ToDc, state: State, now: Milliseconds) -> None:
         """Dispatch a member's message to the responsible component of the DC."""
         dc = self.coordinator
         match message:
             case JoinRequest():
                 self._requested(dc, sender, message, state, now)
             case CibHere():
-                dc.cib_here(sender, message)
+                dc.on_cib_fetched(sender, message)
             case JoinConfirm(term):
                 if term == dc.term:
                     dc.confirmed(sender, now)
             case OrderDone():
-                dc.order_done(sender, message, now)
+                dc.on_action_reply(sender, message, now)
             case Results(fencing=FencingHere() as fencing):
-                dc.register.fencing_told(sender, fencing, now, recorded=state in RECORDED)
+                dc.register.on_fencer_status(sender, fencing, now, recorded=state in RECORDED)
             case Results():
                 dc.results(sender, message, now)
             case Forward(number, UpdateAttribute(private=True) as request):
-                dc.private.asked(sender, number, request)
+                dc.private.submit(sender, number, request)
             case Forward():
-                dc.clients.asked(sender, message)
+                dc.clients.submit(sender, message)
             case ForwardAnswer(number):
-                dc.register.heard(sender, number, now)
+                dc.register.on_confirmation(sender, number, now)
             case OfRemote():
                 if (done := dc.remotes.joins.receive(sender, message, now)) is not None:
-                    dc.order_done(message.node, done, now)
+                    dc.on_action_reply(message.node, done, now)
             case FilesAnswer(term, taken):
                 if term == dc.term:
-                    dc.clients.files.answered(sender, taken, now)
+                    dc.clients.files.on_reply(sender, taken, now)
 
     def _requested(self, dc: Coordinator, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
         if dc.is_outranked_by(request):
@@ -321,7 +327,7 @@ class DcTerm:
             reason = f"{sender} has already run actions for the DC of election round {beyond}"
             self._member.election.next_round(reason, now, beyond)
         else:
-            dc.requested(sender, request, state, now)
+            dc.on_join_request(sender, request, state, now)
 
     def written(self, writer: DcWrite, outcome: Outcome, now: Milliseconds) -> None:
         """Deliver the result of a CIB write, unless an earlier term requested it."""
@@ -333,7 +339,7 @@ class DcTerm:
         if abort := abort_for(self.coordinator.private.others_changed(classify(change.patch, self._cib.document))):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
-    def fencing_over(self, over: FencingOver, now: Milliseconds) -> None:
+    def on_fencing_result(self, over: FencingOver, now: Milliseconds) -> None:
         """Deliver the result of a fencing request that was made in this term."""
         dc, asked, done = self.coordinator, over.asked, over.done
         if asked.origin:
@@ -348,27 +354,27 @@ class DcTerm:
         else:
             self.coordinator.fetch_failed("the document cannot be parsed")
 
-    def tell_voters(self, nodes: tuple[str, ...]) -> None:
+    def broadcast_voters(self, nodes: tuple[str, ...]) -> None:
         """Broadcast the voter list, unless the same members have already received it."""
         told = (self.coordinator.taking_part(), nodes)
         if told != self._told_voters:
             self._told_voters = told
-            self._outbox.say("", VotersCommitted(self.term, nodes))
+            self._outbox.send("", VotersCommitted(self.term, nodes))
 
     def quorum_changed(self, quorum: Quorum, state: State, now: Milliseconds) -> None:
         """Handle the gain or loss of quorum within the current view."""
         self.coordinator.quorum(quorum, state, self._stop_grace(), now)
         self.coordinator.take_role()
 
-    def emptying(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
+    def on_nodes_draining(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
         """Abort the transition if lost nodes are draining and fencing is disabled. See `crmd.dc.emptying`."""
         if nodes and not self._cib.options().stonith_enabled:
             self.coordinator.execution.abort(f"waiting for the resources on {', '.join(nodes)} to stop", now)
 
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
         """Advance the coordinator and serve the queued client requests, as far as the state allows."""
-        dc, nodes, fencing = self.coordinator, self._membership.emptying, self._cib.options().stonith_enabled
-        if not holds_back(nodes, state, fencing=fencing) or dc.must_stop:
+        dc, nodes, fencing = self.coordinator, self._membership.draining, self._cib.options().stonith_enabled
+        if not blocks_scheduling(nodes, state, fencing=fencing) or dc.must_stop:
             dc.advance(state, now, emptying=bool(nodes) and not fencing)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
             dc.clients.serve(now)
@@ -386,7 +392,7 @@ class DcTerm:
         elif kind == JOIN_TIMER:
             dc.join_expired(state, now)
         elif kind == GATE_TIMER:
-            dc.unheard(state, now)
+            dc.on_confirmation_timeout(state, now)
         elif kind == FETCH_TIMER:
             dc.fetch_timed_out(now)
         elif kind == RETRY_TIMER:
@@ -394,16 +400,16 @@ class DcTerm:
         elif kind == WITHHELD_TIMER:
             dc.retry_withheld(now)
         elif kind == ARRIVED_TIMER:
-            dc.execution.results.turn_over(now)
+            dc.execution.results.process_batch(now)
         elif kind == DAMPEN_TIMER:
             (number,) = timer.about
-            dc.clients.dampening.over(number, now)
+            dc.clients.dampening.flush(number, now)
         elif kind == FILES_TIMER:
             dc.clients.files.expired(now)
         elif kind == REMOTE_TIMER:
             dc.remotes.expired(now)
         elif kind == FOREIGN_TIMER:
-            dc.execution.foreign_lost(now)
+            dc.execution.expire_inherited(now)
         elif kind == ACTION_TIMER:
             transition, action = timer.about
             dc.execution.lost(transition, action, now)

@@ -15,7 +15,7 @@ import msgspec
 from cib.configuration import MachineAddress
 from cib.patchset import Patch
 from cib.replica import StoreEffect, StoreEvent
-from cib.replication.apart import ApartResult, ApartWork
+from cib.replication.apart import BackgroundResult, BackgroundWork
 from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
 from crmd.remote_messages import MachineToMember, MemberToMachine
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
@@ -140,7 +140,7 @@ Event = (
     | ScheduleFailed
     | ClientAsked
     | StoreEvent
-    | ApartResult
+    | BackgroundResult
     | ErrandDone
     | FromLink
     | LinkEnded
@@ -256,7 +256,7 @@ Effect = (
     ToHeartbeat
     | ToExecutor
     | StoreEffect
-    | ApartWork
+    | BackgroundWork
     | DoErrand
     | OpenLink
     | OverLink

@@ -7,7 +7,7 @@ import contextlib
 import signal
 from collections.abc import Sequence
 
-from ipc.output import rotation_waits
+from ipc.output import sighup_blocked
 
 
 class HelperProcess:
@@ -18,7 +18,7 @@ class HelperProcess:
 
     async def run(self, command: Sequence[str]) -> int:
         """Run the command and return its exit code. Cancellation kills it. Raise `OSError` if it cannot be started."""
-        with rotation_waits():
+        with sighup_blocked():
             process = await asyncio.create_subprocess_exec(*command, stdin=asyncio.subprocess.PIPE)
         self._process = process
         try:

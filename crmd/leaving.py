@@ -25,7 +25,7 @@ from heartbeat.messages import Reset, StopReady, StopWaits
 from ipc.units import Milliseconds
 
 
-class Leaving:
+class NodeShutdown:
     """Tracks the local node's shutdown request and the resources that it leaves running."""
 
     def __init__(
@@ -60,15 +60,15 @@ class Leaving:
         """The permission to leave, held while the left-running mark is written. Its key is empty if no DC sent it."""
         self._leaves: tuple[LeftResource, ...] = ()
         """The resources in the most recently written left-running mark."""
-        self._told_waits = ""
+        self._reported_progress = ""
 
-    def forget(self) -> None:
+    def cancel(self) -> None:
         """Cancel the shutdown request because the heartbeat daemon that sent it has died."""
         self.reason, self.due, self.left_running = "", False, ()
 
     # Requesting the shutdown
 
-    def asked(self, reason: str, now: Milliseconds) -> None:
+    def request(self, reason: str, now: Milliseconds) -> None:
         """Begin shutting this node down."""
         if not self.reason:
             self._asked_at = now
@@ -76,13 +76,13 @@ class Leaving:
         self._outbox.note("notice", "stop.asked", f"this node is shutting down: {self.reason}")
         self._wait(now)
         if self._member.serving:
-            self._wish(now)
+            self._write_request(now)
         if self._membership.view is None or self._me not in self._cib.node_names():
             # No DC can receive the request, or the scheduler does not know this node, so do not wait.
             self._node.local_stop.begin(f"this node is shutting down: {self.reason}")
 
-    def _wish(self, now: Milliseconds) -> None:
-        self._local_replica.write(NodeWrite(), tuple(self._cib.ask_to_leave(self._me)), now)
+    def _write_request(self, now: Milliseconds) -> None:
+        self._local_replica.write(NodeWrite(), tuple(self._cib.request_shutdown(self._me)), now)
 
     def _limit(self) -> Milliseconds | None:
         """Return the shutdown-escalation deadline, after which this node stops waiting for the DC."""
@@ -93,7 +93,7 @@ class Leaving:
         wait, limit = now + self._bound_ms, self._limit()
         self._outbox.timer(LEAVE_TIMER, min(wait, limit) if limit is not None and limit > now else wait)
 
-    def waited(self, now: Milliseconds) -> None:
+    def on_timer(self, now: Milliseconds) -> None:
         """Repeat or escalate the shutdown request when `LEAVE_TIMER` expires.
 
         The request is repeated because it may have been lost with a previous DC. If there is no DC, or
@@ -109,7 +109,7 @@ class Leaving:
             self._node.local_stop.begin(reason, self._may_stay())
             self._wait(now)
         elif self._member.serving:
-            self._wish(now)
+            self._write_request(now)
             self._wait(now)
         else:
             self._node.local_stop.begin(f"there is no DC to move the resources: {self.reason}")
@@ -122,12 +122,12 @@ class Leaving:
         active = (name for name in self._node.active.names() if base_name(name) in unasked)
         return frozenset((*active, *self._node.active.stop_failed()))
 
-    def tell_waits(self, *, gone: bool) -> None:
+    def report_progress(self, *, gone: bool) -> None:
         """Report to `heartbeat stop` what the shutdown is waiting for, whenever that changes."""
         waits = self._waits() if self.reason and not gone else ""
-        if waits and waits != self._told_waits:
+        if waits and waits != self._reported_progress:
             self._outbox.put(ToHeartbeat(StopWaits(waits)))
-        self._told_waits = waits
+        self._reported_progress = waits
 
     def _waits(self) -> str:
         names = ", ".join(name for name, _ in self._node.active.services()) or "nothing"
@@ -169,7 +169,7 @@ class Leaving:
                 "would start it a second time"
             )
             self._outbox.note("warning", "leave.stops_all", text)
-        self._go(by, ())
+        self._leave(by, ())
 
     def mark_written(self, key: str, refusal: str, now: Milliseconds) -> None:
         """Continue the shutdown after the left-running mark has been written. `refusal` is the error, if any."""
@@ -184,9 +184,9 @@ class Leaving:
         elif self._node.active.services() != tuple((left.id, left.promoted) for left in self._leaves):
             self.let_go(by, now)
         else:
-            self._go(by, tuple(left.id for left in self._leaves))
+            self._leave(by, tuple(left.id for left in self._leaves))
 
-    def _go(self, by: LetGo, leave: tuple[str, ...]) -> None:
+    def _leave(self, by: LetGo, leave: tuple[str, ...]) -> None:
         self.left_running = leave
         if leave:
             text = f"these resources are unmanaged or could not be stopped, and are left running: {', '.join(leave)}"
@@ -206,13 +206,13 @@ class Leaving:
             )
             self._outbox.note("warning", "leave.no_quorum", text)
 
-    def last_word(self, view: int) -> StopReady:
+    def stop_ready_message(self, view: int) -> StopReady:
         """Return the final message to the cluster stack, which lists the resources that may still run on this node."""
         return StopReady(self.left_running, view, self._node.active.awaited())
 
     def _answer(self, by: LetGo, answer: OrderDone) -> None:
         if by.key:
-            self._outbox.say(by.dc, answer)
+            self._outbox.send(by.dc, answer)
 
     def fenced_alive(self, reason: str) -> None:
         """Reboot, or stop the cluster software if so configured, after learning that this running node was fenced.

@@ -24,7 +24,7 @@ from crmd.events import (
     ToClient,
     ToHeartbeat,
 )
-from crmd.leaving import Leaving
+from crmd.leaving import NodeShutdown
 from crmd.local_replica import (
     CibEffect,
     LocalReplica,
@@ -44,7 +44,7 @@ from crmd.member.follower import OFFER_TIMER, Follower, LetGo
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer
 from crmd.member.local_files import LocalFiles
-from crmd.member.membership import KnownMembership, in_words
+from crmd.member.membership import KnownMembership, describe_view
 from crmd.member.pings import PING_TIMER, Pings
 from crmd.member.shutdown import LEAVE_TIMER, LOCAL_STOP_TIMER
 from crmd.messages import (
@@ -87,7 +87,7 @@ from crmd.recorded.cib_view import CibView
 from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
 from crmd.serving.requests import ToolRequests, ToolWrite
 from crmd.states import FsaInput, State
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import (
     PeerState,
     Quorum,
@@ -100,7 +100,7 @@ from ipc import exit_codes
 from ipc.note import Level
 from ipc.units import Milliseconds
 from lrmd.messages import Ran
-from stonith.events import OwnReset
+from stonith.events import WatchdogPromise
 from stonith.fencer import Fencer
 
 
@@ -163,20 +163,20 @@ class LocalMember:
             outbox, me, settings.incarnation, cib, membership, node.open_orders, all_know, is_recorded
         )
         self.private = PrivateRequests(outbox, me, cib, membership, follower, self.clients)
-        self.leaving = Leaving(outbox, settings, membership, node, follower, cib, self.local_replica, all_know)
+        self.leaving = NodeShutdown(outbox, settings, membership, node, follower, cib, self.local_replica, all_know)
 
     @property
     def is_leaving(self) -> bool:
         """Whether this node is shutting down."""
         return bool(self.leaving.reason)
 
-    def go_on(self, now: Milliseconds) -> None:
+    def advance(self, now: Milliseconds) -> None:
         """Report the fencer's status and resume any deferred client requests that can now proceed."""
-        self.follower.tell_of_fencing(self.local_fencer.known(self.membership.lives))
-        self.fencing_checks.give_way(self.follower.fencing.resets)
-        self._device_queries.give_way(self.follower.fencing.resets)
-        self.private.go_on(now)
-        self.clients.go_on()
+        self.follower.report_fencer_status(self.local_fencer.known(self.membership.generations))
+        self.fencing_checks.yield_to_fencing(self.follower.fencing.resets)
+        self._device_queries.yield_to_fencing(self.follower.fencing.resets)
+        self.private.advance(now)
+        self.clients.advance()
 
     # views
 
@@ -184,7 +184,7 @@ class LocalMember:
         """Initialise the settings and membership from the cluster stack's `Welcome` message."""
         self.follower.takes_files = message.takes_files
         self.cib.voters = message.nodes
-        self.cib.take_settings(message.settings)
+        self.cib.apply_settings(message.settings)
         self.membership.welcomed(message)
         self.local_fencer.configure(now)
         if message.view is not None:
@@ -199,16 +199,16 @@ class LocalMember:
         """Handle a new membership view: cancel any local stop of resources and start an election."""
         view = message.view
         self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled, voters=self.cib.voters)
-        self.node.generation = self.membership.lives[self._me]
+        self.node.generation = self.membership.generations[self._me]
         known = (pair for pair in self.follower.deaf if not set(pair) <= set(view.names))
         self.follower.deaf = (*(pair for pair in known if set(pair).isdisjoint(message.lost)), *message.deaf)
-        self._outbox.note("notice", "view", in_words(message), view=view.number, quorate=message.quorum.quorate)
+        self._outbox.note("notice", "view", describe_view(message), view=view.number, quorate=message.quorum.quorate)
         self.node.local_stop.cancel()
         self._outbox.cancel(LOCAL_STOP_TIMER)
         # In a large cluster, only the DC collects the fencing history, and the other members get it from the DC.
         asks = len(view.members) <= ALL_TO_ALL_MAX or self.election.comes_late
-        self.local_fencer.members(view.names, self.membership.lives, now, asks=asks)
-        self._tell_own_resets(now)
+        self.local_fencer.members(view.names, self.membership.generations, now, asks=asks)
+        self._update_self_fencing(now)
         self._outbox.put(Happened(FsaInput.VIEW))
         self._reset_if_cut_off(message)
 
@@ -229,7 +229,7 @@ class LocalMember:
         requires it.
         """
         options = self.cib.options()
-        self._out(reason, now)
+        self._leave_view(reason, now)
         if options.no_quorum_policy in ("ignore", "freeze") or options.maintenance_mode:
             return
         # Without fencing, the other nodes recover after deadtime, so resources must stop at once. With fencing, they
@@ -244,15 +244,15 @@ class LocalMember:
         node lost.
         """
         self.files.messaging_died()
-        self.leaving.forget()
+        self.leaving.cancel()
         reason = "the heartbeat daemon died"
-        self._out(reason, now)
+        self._leave_view(reason, now)
         self.node.local_stop.begin(reason)
 
-    def _out(self, reason: str, now: Milliseconds) -> None:
+    def _leave_view(self, reason: str, now: Milliseconds) -> None:
         level: Level = "warning" if self.membership.view is not None else "info"
         self.membership.lost()
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
         self.election.standing = Candidacy(is_dc=False, served=0)
         self.election.leave()
         self._outbox.note(level, "view.lost", f"this node is not a cluster member: {reason}")
@@ -261,18 +261,21 @@ class LocalMember:
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
         """Handle the gain or loss of quorum within the current view."""
         self.membership.quorum_changed(quorum, now)
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
         self.follower.quorum_changed(quorate=quorum.quorate)
 
     def own_resets(self, nodes: tuple[SelfReset, ...], now: Milliseconds) -> None:
         """Record which nodes reset themselves with a watchdog when they are isolated."""
         self.membership.own_resets = nodes
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
 
-    def _tell_own_resets(self, now: Milliseconds) -> None:
+    def _update_self_fencing(self, now: Milliseconds) -> None:
         of = self.membership.own_resets
         self.local_fencer.own_resets(
-            tuple(OwnReset(one.name, one.generation, one.after_ms, self.membership.without(one.name)) for one in of),
+            tuple(
+                WatchdogPromise(one.name, one.generation, one.after_ms, self.membership.excluded_since(one.name))
+                for one in of
+            ),
             now,
         )
 
@@ -331,8 +334,8 @@ class LocalMember:
 
     def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
         """Pass a remote node's message or disconnection to the probe or connection that owns the link."""
-        if not self.pings.heard(event, now):
-            self.connections.heard(event, now)
+        if not self.pings.on_link_event(event, now):
+            self.connections.on_link_event(event, now)
 
     # tools
 
@@ -343,7 +346,7 @@ class LocalMember:
         role = dc_role(self.follower.term, members, votes, quorum, told=told, confirmed_in=confirmed_in)
         return self._replica.write_conditions(role)
 
-    def asked(self, event: ClientAsked, now: Milliseconds) -> None:
+    def on_client_request(self, event: ClientAsked, now: Milliseconds) -> None:
         """Dispatch a local client's request to the responsible component."""
         match event.request:
             case FenceHistory() as wanted:
@@ -355,31 +358,31 @@ class LocalMember:
                 )
                 self._outbox.put(ToClient(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
             case QueryDevices() as query:
-                self._device_queries.asked(event, query, now, has_executor=self.fencing_checks.has_executor)
+                self._device_queries.submit(event, query, now, has_executor=self.fencing_checks.has_executor)
             case UpdateAttribute(lifetime="reboot") | QueryPrivate() as about_attributes:
-                self.private.asked(event, about_attributes, now)
+                self.private.submit(event, about_attributes, now)
             case _:
-                self.clients.asked(event, now)
+                self.clients.submit(event, now)
 
     def forwarded(self, sender: str, message: Forward | ForwardAnswer, now: Milliseconds) -> bool:
         """Handle a forwarded request for this node or a reply for a local client. Return False if it is for the DC."""
         match message:
             case Forward(number, QueryNode() as request, user):
-                self._outbox.say(sender, self.clients.read(number, request, user))
+                self._outbox.send(sender, self.clients.read(number, request, user))
             case Forward(number, CheckFencing() as request):
-                self.fencing_checks.asked(sender, number, request, self.local_fencer.resets, now)
+                self.fencing_checks.submit(sender, number, request, self.local_fencer.resets, now)
             case Forward(number, request, _, asker) if isinstance(request, Errand):
                 self._outbox.put(DoErrand(sender, number, request, asker))
             case ForwardAnswer(number) if number >= 0:
-                self.clients.answered(message)
-                self.private.answered(sender, message)
+                self.clients.on_reply(message)
+                self.private.on_reply(sender, message)
             case _:
                 return False
         return True
 
     # other members
 
-    def heard(self, sender: str, message: ToMember, now: Milliseconds) -> None:
+    def on_message(self, sender: str, message: ToMember, now: Milliseconds) -> None:
         """Dispatch a message from the DC or another member to the responsible component."""
         match message:
             case Vote():
@@ -387,7 +390,7 @@ class LocalMember:
             case FetchCib(term):
                 if term == self.follower.term:
                     document = self.cib.document.to_compact_bytes()
-                    self._outbox.say(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
+                    self._outbox.send(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
             case JoinAck(term, private, remote_nodes):
                 if self.follower.acknowledged(term, private):
                     self.follower.dc_knows_remotes = remote_nodes
@@ -401,19 +404,19 @@ class LocalMember:
             case Dampened():
                 self.private.dampened(message)
             case Order() | CancelOrder() | ForgetOrder() | LeaveOrder():
-                self.follower.order(sender, message, now)
+                self.follower.handle_request(sender, message, now)
             case ToRemote():
                 if self.follower.serving and sender == self.follower.term.dc:
-                    self.connections.pass_on(message)
+                    self.connections.relay(message)
             case TryToReach(node, _, asker, for_ms) if asker == self._me and for_ms:
                 self.connections.passed_on(node, now)
             case TryToReach():
-                self.pings.asked(message, now)
+                self.pings.start(message, now)
             case Reached(node):
                 self.connections.reached(sender, node, now)
             case FilesOrder(term):
                 if term == self.follower.term:
-                    self.files.ordered(message)
+                    self.files.handle_request(message)
             case Recorded(keys):
                 self.node.recorder.recorded(keys)
             case OfReplica(inner):
@@ -428,26 +431,26 @@ class LocalMember:
     def expired(self, timer: Timer, state: State, now: Milliseconds, *, is_dc: bool) -> None:
         """Dispatch an expired timer to the component that set it."""
         match timer.whose:
-            case Whose.ELECTION:
+            case TimerOwner.ELECTION:
                 self.election.expired(now)
-            case Whose.RECORDER:
+            case TimerOwner.RECORDER:
                 self.node.recorder.expired(now)
-            case Whose.REMOTE if timer == LINK_BEAT_TIMER:
+            case TimerOwner.REMOTE if timer == LINK_BEAT_TIMER:
                 self.connections.beat(now)
-            case Whose.REMOTE:
-                (self.pings if timer == PING_TIMER else self.connections).go_on(now)
-            case Whose.TOOLS if timer.of() == PRIVATE_TIMER:
+            case TimerOwner.REMOTE:
+                (self.pings if timer == PING_TIMER else self.connections).advance(now)
+            case TimerOwner.TOOLS if timer.of() == PRIVATE_TIMER:
                 self.private.expired(*timer.about)
-            case Whose.TOOLS:
+            case TimerOwner.TOOLS:
                 self.clients.expired(*timer.about)
-            case Whose.LEAVING if timer == LEAVE_TIMER:
-                self.leaving.waited(now)
-            case Whose.LEAVING:
+            case TimerOwner.LEAVING if timer == LEAVE_TIMER:
+                self.leaving.on_timer(now)
+            case TimerOwner.LEAVING:
                 if self.membership.view is None:
                     self.node.local_stop.begin("this node is not a cluster member")
-            case Whose.MEMBER if timer == OFFER_TIMER:
+            case TimerOwner.MEMBER if timer == OFFER_TIMER:
                 if state is State.PENDING and self.follower.term == NO_TERM:
                     self.election.next_round("the election winner sent no join offer", now)
-            case Whose.MEMBER:
+            case TimerOwner.MEMBER:
                 if not is_dc and self.membership.view is not None and self.follower.is_dc_silent(now):
                     self.election.next_round(f"the DC {self.follower.term.dc} is not responding", now)

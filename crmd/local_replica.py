@@ -12,7 +12,7 @@ from cib.document import Document
 from cib.patches.patch import Patch
 from cib.replica import Replica
 from cib.replica_messages import Decided, Outcome, ReplicaMessage, Settled
-from cib.replication.apart import ApartResult, Examine, PatchCopy, ReadDocument, TryOut
+from cib.replication.apart import BackgroundResult, Examine, PatchCopy, ReadDocument, TryOut
 from cib.replication.events import (
     Adopt,
     Adopted,
@@ -155,11 +155,11 @@ class LocalReplica:
         # The DC's writes must not outlive its term, so they are never validated in the background (see `commit`). A
         # node's writes about itself are equally small, and must not fail because of `cib.tree.size_limit`.
         at_once = not isinstance(writer, ToolWrite)
-        self._give(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
+        self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
 
     def role(self, event: RoleChanged, now: Milliseconds) -> None:
         """Set the replica's role, which determines the node that sequences writes."""
-        self._give(event, now)
+        self._dispatch(event, now)
 
     @property
     def settled(self) -> tuple[Settled, ...]:
@@ -168,19 +168,19 @@ class LocalReplica:
 
     def adopt(self, document: bytes, point: HistoryPoint, settled: tuple[Settled, ...], now: Milliseconds) -> None:
         """Replace the local CIB with the one that was chosen during the join."""
-        self._give(Adopt(document, point, settled), now)
+        self._dispatch(Adopt(document, point, settled), now)
 
     def peer(self, sender: str, message: ReplicaMessage, now: Milliseconds) -> None:
         """Pass a message from another member's replica to the local one."""
-        self._give(MessageFrom(sender, message), now)
+        self._dispatch(MessageFrom(sender, message), now)
 
-    def done(self, event: StoreEvent | ApartResult, now: Milliseconds) -> None:
+    def done(self, event: StoreEvent | BackgroundResult, now: Milliseconds) -> None:
         """Pass the result of a disk write or a background validation to the replica."""
-        self._give(event, now)
+        self._dispatch(event, now)
 
     def fired(self, name: str, now: Milliseconds) -> None:
         """Pass an expired timer to the replica."""
-        self._give(TimerFired(name), now)
+        self._dispatch(TimerFired(name), now)
 
     @property
     def commit_due(self) -> bool:
@@ -194,9 +194,9 @@ class LocalReplica:
         could apply it, and mark a node as down that has rejoined since.
         """
         self._commit_due = False
-        self._give(TimerFired(COMMIT_TIMER), now)
+        self._dispatch(TimerFired(COMMIT_TIMER), now)
 
-    def _give(self, event: ReplicaEvent, now: Milliseconds) -> None:
+    def _dispatch(self, event: ReplicaEvent, now: Milliseconds) -> None:
         """Pass an event to the replica and translate its effects."""
         effects = self._replica.handle(event, now)
         heard: list[CibEffect] = []

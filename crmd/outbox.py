@@ -45,7 +45,7 @@ class Outbox(Generic[Asked]):
         """Queue an effect."""
         self.effects.append(effect)
 
-    def say(self, to: str, message: PeerMessage) -> None:
+    def send(self, to: str, message: PeerMessage) -> None:
         """Queue a message to one member, or to all other members if `to` is empty."""
         self.effects.append(Say((to,) if to else (), message))
 

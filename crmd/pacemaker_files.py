@@ -40,7 +40,8 @@ _SIGNED = b"cib.xml is Pacekeeper's copy. Without this file, the node's next sta
 def take_over(root: Path) -> bool:
     """Move Pacemaker's CIB files to the backup directory if necessary, and return whether they were moved.
 
-    Raise `OSError` on failure. This function and `give_back` can be repeated after an interruption at any point.
+    Raise `OSError` on failure. This function and `restore_originals` can be repeated after an interruption at any
+    point.
     """
     directory = root / DIRECTORY.relative_to("/")
     aside, moving = directory.with_name(_ASIDE), directory.with_name(_MOVING)
@@ -54,7 +55,7 @@ def take_over(root: Path) -> bool:
     return True
 
 
-def give_back(root: Path) -> None:
+def restore_originals(root: Path) -> None:
     """Remove the mirror and restore Pacemaker's original CIB files, or raise `OSError`."""
     directory = root / DIRECTORY.relative_to("/")
     aside, moving = directory.with_name(_ASIDE), directory.with_name(_MOVING)
@@ -70,7 +71,7 @@ def give_back(root: Path) -> None:
         moving.rmdir()
 
 
-def show(root: Path, store: Path) -> None:
+def update_mirror(root: Path, store: Path) -> None:
     """Update the mirror in Pacemaker's directory from the store, or raise `OSError`."""
     take_over(root)
     if not _is_ours(root) or not (store / DOCUMENT).exists():
@@ -115,7 +116,7 @@ def open_store(root: Path, directory: Path, validator: Validator) -> Store:
         )
         store.notes.append(Note("error", "cib.restored", text))
         return store
-    earlier, store = store.take_notes(), Store.open(directory, validator)
+    earlier, store = store.pop_notes(), Store.open(directory, validator)
     text = f"importing {source}, which was replaced while this node was stopped (for example by 'pcs config restore')"
     store.notes[:0] = [*earlier, Note("warning", "cib.restored", text)]
     return store

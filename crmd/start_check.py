@@ -36,7 +36,7 @@ def main(arguments: list[str], given: bytes = b"") -> int:
     is_first = not (directories.cib / "cib.history").exists()
     # Later the file has no effect, and may name nodes that have been removed from the cluster since.
     result = read_haresources(path, tuple(arguments[1:]) if is_first else ())
-    problems = [*result.problems, *_doubts(path, result.lines)]
+    problems = [*result.problems, *_script_warnings(path, result.lines)]
     if is_first:
         stonith = msgspec.json.decode(given, type=tuple[StonithLine, ...]) if given else ()
         is_imported = bool(result.lines) or has_errors(result.problems)
@@ -49,7 +49,7 @@ def main(arguments: list[str], given: bytes = b"") -> int:
     return 1 if unusable or has_errors(problems) else 0
 
 
-def _doubts(path: Path, lines: tuple[ResourceLine, ...]) -> list[Problem]:
+def _script_warnings(path: Path, lines: tuple[ResourceLine, ...]) -> list[Problem]:
     """Return warnings for scripts that are missing on this node or have no `status` action."""
     find, knows_status = finder_of(path.parent), status_reader_of(path.parent)
     resources = [resource for line in lines for resource in line.resources]

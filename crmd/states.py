@@ -275,7 +275,7 @@ class StateMachine:
     def __init__(self) -> None:
         self.state = State.STARTING
 
-    def take(self, happened: FsaInput) -> FsaStep:
+    def apply(self, happened: FsaInput) -> FsaStep:
         """Apply an input and return its table entry. The caller performs the entry's actions."""
         entry = step(self.state, happened)
         self.state = entry.state

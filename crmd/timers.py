@@ -11,7 +11,7 @@ from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 
 
-class Whose(Enum):
+class TimerOwner(Enum):
     """The component that handles a timer when it fires."""
 
     ELECTION = "election"
@@ -27,7 +27,7 @@ class Whose(Enum):
 class Timer(msgspec.Struct, frozen=True):
     """Identifies a timer. Setting a pending timer again reschedules it."""
 
-    whose: Whose
+    whose: TimerOwner
     what: str
     about: tuple[int, ...] = ()
     """The numbers that distinguish timers of the same kind, such as a transition number and an action ID."""
@@ -56,10 +56,10 @@ def timer_of(name: str) -> Timer | None:
     if whose not in _VALUES:
         return None
     what, *about = rest.split(".")
-    return Timer(Whose(whose), what, tuple(map(int, about)))
+    return Timer(TimerOwner(whose), what, tuple(map(int, about)))
 
 
-_VALUES = {whose.value for whose in Whose}
+_VALUES = {whose.value for whose in TimerOwner}
 
 
 class Timers:
@@ -69,7 +69,7 @@ class Timers:
         self._at: dict[str, Milliseconds] = {}
         self._times_put_off: dict[str, int] = {}
 
-    def asked(self, effect: SetTimer | CancelTimer) -> None:
+    def record(self, effect: SetTimer | CancelTimer) -> None:
         """Record that a timer was set, rescheduled or cancelled."""
         self._times_put_off.pop(effect.name, None)
         if isinstance(effect, SetTimer):
@@ -77,7 +77,7 @@ class Timers:
         else:
             self._at.pop(effect.name, None)
 
-    def put_off(self, name: str, now: Milliseconds) -> SetTimer | None:
+    def postpone(self, name: str, now: Milliseconds) -> SetTimer | None:
         """Postpone a peer timeout that fired late, up to `STRETCH_MAX` times. Return None if it must fire now.
 
         A late timer means that this process stalled, so the peer's reply may be waiting unread.
@@ -99,7 +99,7 @@ class Timers:
         in_order = sorted((at, name) for name, at in self._at.items())
         return tuple(SetTimer(name, at) for at, name in in_order)
 
-    def of(self, whose: Whose) -> tuple[Timer, ...]:
+    def owned_by(self, whose: TimerOwner) -> tuple[Timer, ...]:
         """Return the pending timers of one component."""
         timers = (timer_of(name) for name in self._at)
         return tuple(timer for timer in timers if timer is not None and timer.whose is whose)

@@ -13,16 +13,16 @@ from pathlib import Path
 
 from heartbeat.by_systemd import notify
 from heartbeat.checks import check_files
-from heartbeat.config.engine import keep_engine, kept_engine
+from heartbeat.config.engine import record_engine, recorded_engine
 from heartbeat.config.log_places import agents_log, facility_of, logfile_of
-from heartbeat.corosync.running import RingUnusable, ask_ring
+from heartbeat.corosync.running import RingUnusable, query_ring
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.loop import HeartbeatDaemon
 from heartbeat.daemon.on_corosync import CorosyncDaemon
-from heartbeat.daemon.shell import NodePlace
+from heartbeat.daemon.shell import LocalNode
 from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.lock_file import take_lock
-from heartbeat.realtime import keep_small
+from heartbeat.realtime import release_large_blocks_eagerly
 from heartbeat.supervision.children import CommandOf
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
@@ -40,9 +40,9 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     directories = NodeDirectories.from_environment()
     machine = os.uname().nodename
     name = options.get("--node") or machine
-    place = NodePlace(name, directories, options.get("--bind"), is_machine=name == machine)
+    place = LocalNode(name, directories, options.get("--bind"), is_machine=name == machine)
     os.umask(0o027)
-    keep_small()
+    release_large_blocks_eagerly()
     try:
         lock = take_lock(directories.run / "heartbeat.lock")
         saved = read_state(directories.state, first_generation=int(time.time()))
@@ -69,11 +69,11 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     try:
         daemon: HeartbeatDaemon | CorosyncDaemon
         if config.engine == "corosync":
-            daemon = CorosyncDaemon(place, config, checked.keys, saved, ask_ring(name), log, command_of)
+            daemon = CorosyncDaemon(place, config, checked.keys, saved, query_ring(name), log, command_of)
         else:
             daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
-        if kept_engine(directories.state) != config.engine:  # first start; `check_files` rejects later changes
-            keep_engine(directories.state, config.engine)
+        if recorded_engine(directories.state) != config.engine:  # first start; `check_files` rejects later changes
+            record_engine(directories.state, config.engine)
         return asyncio.run(daemon.run(_when_ready(log)))
     except RingUnusable as error:
         _fail(str(error))

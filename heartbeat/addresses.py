@@ -51,7 +51,7 @@ def on_device(address: str, device: str) -> str:
     return f"{without_zone(address)}%{device}" if is_link_local(address) else address
 
 
-def plain(word: str) -> str:
+def canonical_address(word: str) -> str:
     """Return the canonical form of an address, without a zone.
 
     An IPv4-mapped IPv6 address becomes an IPv4 address. A host name is returned unchanged.
@@ -96,19 +96,21 @@ class OwnAddress:
     is_temporary: bool = False
     is_deprecated: bool = False
 
-    def is_meant(self, address: str, device: str) -> bool:
+    def matches(self, address: str, device: str) -> bool:
         """Return whether an ha.cf line with `address` and `device` refers to this local address."""
         return address == self.address and (device == self.device or not is_link_local(address))
 
 
-def ipv6_ends(own: Sequence[OwnAddress], device: str, named: Iterable[str], *, is_routed: bool) -> list[str]:
+def best_local_ipv6_addresses(
+    own: Sequence[OwnAddress], device: str, named: Iterable[str], *, is_routed: bool
+) -> list[str]:
     """Return the best local IPv6 addresses for a link, or an empty list if none is usable yet.
 
     `named` contains the addresses in ha.cf, which may include this node's. `is_routed` means that a link-local address
     may not reach all peers.
     """
     named = tuple(named)
-    if meant := [each for address in named for each in own if each.is_meant(address, device)]:
+    if meant := [each for address in named for each in own if each.matches(address, device)]:
         return [each.address for each in meant if each.is_usable]
 
     def worth(each: OwnAddress) -> tuple[bool, bool, bool, int]:

@@ -23,7 +23,7 @@ SYSTEMD = Path("/run/systemd/system")
 """This directory exists if systemd is PID 1; see sd_booted(3)."""
 OURS = "Pacekeeper"
 """The word in the unit's description that distinguishes it from classic Heartbeat's unit."""
-_LOOK_S = 0.1
+_POLL_S = 0.1
 _SECONDS = {"y": 31_557_600, "month": 2_629_800, "w": 604_800, "d": 86_400, "h": 3_600, "min": 60, "s": 1, "ms": 1e-3}
 """The length in seconds of each time unit that systemd prints; see systemd.time(7)."""
 
@@ -49,7 +49,7 @@ class Unit:
         return self.active == "deactivating" or self.job in ("stop", "restart")
 
 
-def runs(directories: NodeDirectories, *, otherwise: bool) -> bool:
+def manages_node(directories: NodeDirectories, *, otherwise: bool) -> bool:
     """Return whether the daemon should be started through systemd.
 
     This requires Pacekeeper's unit and default settings. `otherwise` is true if a command-line option overrides a
@@ -75,7 +75,7 @@ def has_unit(unit: str) -> bool:
     )
 
 
-def look(unit: str = UNIT) -> Unit:
+def query_unit(unit: str = UNIT) -> Unit:
     """Query the state of a unit.
 
     The job is queried first, so that the state reflects any job that is no longer listed.
@@ -106,22 +106,22 @@ def read_unit(jobs: str, shown: str) -> Unit:
 def wait_while(holds: Callable[[Unit], bool], unit: str = UNIT, *, seconds: float = float("inf")) -> None:
     """Poll a unit until the condition `holds` becomes false or the timeout expires."""
     until = time.monotonic() + seconds
-    while holds(look(unit)) and time.monotonic() < until:
-        time.sleep(_LOOK_S)
+    while holds(query_unit(unit)) and time.monotonic() < until:
+        time.sleep(_POLL_S)
 
 
-def order(*words: str) -> str:
+def run_systemctl(*words: str) -> str:
     """Run `systemctl` and return its error message, or an empty string on success."""
     done = _systemctl(*words)
     return done.stderr.strip() or f"exit code {done.returncode}" if done.returncode else ""
 
 
-def machine_goes_down() -> bool:
+def is_shutting_down() -> bool:
     """Return whether a system shutdown or reboot has begun."""
     return _systemctl("is-system-running").stdout.strip() == "stopping"
 
 
-def ask_for_time(seconds: float) -> None:
+def extend_timeout(seconds: float) -> None:
     """Extend systemd's timeout for the current unit command to at least `seconds` from now."""
     notify(os.environ.get("NOTIFY_SOCKET", ""), f"EXTEND_TIMEOUT_USEC={round(seconds * 1e6)}")
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from heartbeat.cluster_queries import QueryFailed, member_trials
-from heartbeat.config.alike import alike_values, differences
+from heartbeat.config.alike import cluster_wide_values, differences
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys, read_authkeys
 from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport
 from heartbeat.config.engine import last_engine
@@ -19,13 +19,13 @@ from heartbeat.config.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Link, describe
 from heartbeat.corosync import service
 from heartbeat.messages import Status, StatusQuery
-from heartbeat.network.links import LinkError, check_links, planned
+from heartbeat.network.links import LinkError, check_links, plan_links
 from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.problems import Problem, Severity, has_errors, render
 
-APART_S_MAX = 300.0
+SUBPROCESS_S_MAX = 300.0
 """The timeout of the checker subprocess. It is generous so that high load does not prevent a node from starting."""
 WITHOUT_PASSWORD = frozenset({"meatware", "null", "ssh", "suicide"})
 """Classic STONITH plugins that have no password."""
@@ -72,7 +72,7 @@ def check_files(
     if result.config is not None:
         problems += _check_ipv4(possible, [name for name in only_ipv4 if name in result.config.nodes], path)
         problems += _check_engine(result.config, path, result.lines.get("engine", 0), directories.state)
-        for name, why in _unfit_logs(result.config, directories.log).items():
+        for name, why in _unwritable_logs(result.config, directories.log).items():
             logs[name] = str(directories.log / _OWN_LOGS[name])
             problems.append(Problem("warning", path, result.lines[name], f"{name}: {why}; using {logs[name]}"))
         problems += _check_secrets(result.config, path)
@@ -109,14 +109,14 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
 def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> list[Problem]:
     """Reject an IPv6-only configuration that would disconnect the IPv4-only nodes in `needing`."""
     with contextlib.suppress(LinkError):  # name resolution errors are reported when the link is opened
-        if needing and links and all(plan.is_ipv6 for plan in planned(links)):
+        if needing and links and all(plan.is_ipv6 for plan in plan_links(links)):
             names = ", ".join(needing)
             text = f"no IPv4 link is left, which would disconnect {names}: the software there does not support IPv6"
             return [Problem("error", path, 0, text, expected=f"an IPv4 link until the software on {names} is updated")]
     return []
 
 
-def _unfit_logs(config: HaConfig, made: Path) -> dict[str, str]:
+def _unwritable_logs(config: HaConfig, made: Path) -> dict[str, str]:
     """Return, for each log directive, the reason why its file is not writable. This never prevents a start.
 
     `made` is the default log directory, which is created at startup. Other directories are not created, because they
@@ -163,9 +163,13 @@ def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
     """
     status = running_status(directories)
     checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else ())
-    right, lines = _check_apart(directories, checked.named)
+    right, lines = _check_in_subprocess(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
-    if checked.config is not None and checked.config.engine == "corosync" and (obstacle := service.obstacle(node)):
+    if (
+        checked.config is not None
+        and checked.config.engine == "corosync"
+        and (obstacle := service.preflight_error(node))
+    ):
         right = False
         others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
     lines = (*checked.lines, *lines, *map(render, others))
@@ -190,11 +194,11 @@ def _compare_with_members(directories: NodeDirectories, node: str, config: HaCon
         return [Problem("info", path, 0, f"not compared with the other nodes: {error}")]
     members = {name: {setting.name: setting.in_file for setting in trial.settings} for name, trial in trials.items()}
     expected = "the same value on all nodes before any node is restarted"
-    found = differences({**members, node: alike_values(config)})
+    found = differences({**members, node: cluster_wide_values(config)})
     return [Problem("warning", path, 0, sentence, expected=expected) for _, sentence in found]
 
 
-def _check_apart(directories: NodeDirectories, named: ForImport) -> tuple[bool, tuple[str, ...]]:
+def _check_in_subprocess(directories: NodeDirectories, named: ForImport) -> tuple[bool, tuple[str, ...]]:
     path = directories.config / "haresources"
     try:
         if not path.exists() and not named.stonith and not (directories.cib / "cib.xml").exists():
@@ -211,7 +215,7 @@ def _check_apart(directories: NodeDirectories, named: ForImport) -> tuple[bool, 
             capture_output=True,
             text=True,
             check=False,
-            timeout=APART_S_MAX,
+            timeout=SUBPROCESS_S_MAX,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         return False, (f"{path}: error: could not be checked: {error}",)

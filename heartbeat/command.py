@@ -18,7 +18,7 @@ import msgspec
 from heartbeat import arbiter_command, by_systemd
 from heartbeat.checks import check_all
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
-from heartbeat.config.comparison import worded
+from heartbeat.config.comparison import describe_reload
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import service
 from heartbeat.corosync.running import RingUnusable
@@ -47,7 +47,7 @@ STOP_S_MAX = 45 * 60.0
 SHARE_OF_NODE = 27 / 28
 """The fraction of systemd's shutdown timeout that is available for stopping resources. The rest is for exiting."""
 
-TELL_EVERY_S = 5.0
+PROGRESS_INTERVAL_S = 5.0
 CONFIGURATION = ("ha.cf", "authkeys", "haresources")
 BIND_VARIABLE = "PACEKEEPER_BIND"
 KEEP_VARIABLE = "PACEKEEPER_KEEP"
@@ -110,14 +110,14 @@ def main(arguments: list[str] | None = None) -> int:
     }
     try:
         asks_here = options.node and options.action not in ("stop", "check", "arbiter")
-        if asks_here and _names_another_node(options, _ask(directories)):
+        if asks_here and _names_another_node(options, _query_status(directories)):
             return INVALID_ARGUMENT
         return actions[options.action](options, directories)
     except _NotPermitted as refused:
-        _complain(f"heartbeat: permission denied: {refused}")
+        _print_error(f"heartbeat: permission denied: {refused}")
         return NO_PERMISSION
     except KeyboardInterrupt:
-        _complain("heartbeat: interrupted; the requested action continues. Run 'heartbeat status' to check it")
+        _print_error("heartbeat: interrupted; the requested action continues. Run 'heartbeat status' to check it")
         return INTERRUPTED
 
 
@@ -125,7 +125,7 @@ def _names_another_node(options: argparse.Namespace, running: Status | None) -> 
     """Print an error and return True if `--node` differs from the name of the running local node."""
     if running is None or not options.node or running.node.lower() == options.node.lower():
         return False
-    _complain(
+    _print_error(
         f"heartbeat: --node {options.node}: the local node is {running.node}, so nothing was done; to "
         "control another node, use 'crm cluster start', 'crm cluster stop' or 'crm cluster restart' "
         "with its name"
@@ -241,11 +241,11 @@ def _node(options: argparse.Namespace) -> str:
     return str(options.node or os.uname().nodename)
 
 
-def _say(text: str) -> None:
+def _print(text: str) -> None:
     _write(sys.stdout, text + "\n")
 
 
-def _complain(text: str) -> None:
+def _print_error(text: str) -> None:
     _write(sys.stderr, text + "\n")
 
 
@@ -264,29 +264,29 @@ def _write(stream: TextIO | None, text: str) -> None:
         os.dup2(null, stream.fileno())  # discard later output, including the interpreter's final flush
         os.close(null)
         if stream is sys.stdout and not isinstance(error, BrokenPipeError):
-            _complain(f"heartbeat: cannot write to standard output: {error.strerror}")
+            _print_error(f"heartbeat: cannot write to standard output: {error.strerror}")
 
 
 # start
 
 
 def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    running = _ask(directories)
+    running = _query_status(directories)
     if running is not None:
-        _say(f"heartbeat is already running on {running.node} (pid {running.pid})")
+        _print(f"heartbeat is already running on {running.node} (pid {running.pid})")
         return OK
     if not hasattr(os, "pidfd_open"):
-        _complain(f"heartbeat: {sys.executable} was built without os.pidfd_open; use the distribution's Python")
+        _print_error(f"heartbeat: {sys.executable} was built without os.pidfd_open; use the distribution's Python")
         return FAILED
     result = _check(options, directories, quiet=True)
     if result != OK:
-        _complain("heartbeat: nothing was started")
+        _print_error("heartbeat: nothing was started")
         return result
     try:
         for directory, mode in ((directories.state, 0o750), (directories.run, 0o755), (directories.log, 0o755)):
             make_directory(directory, mode)
     except OSError as error:
-        _complain(f"heartbeat: cannot create {error.filename}: {error.strerror}")
+        _print_error(f"heartbeat: cannot create {error.filename}: {error.strerror}")
         return NO_PERMISSION if isinstance(error, PermissionError) else FAILED
     if (result := _start_corosync(options, directories)) != OK:
         return result
@@ -294,7 +294,7 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if options.foreground:
         os.chdir("/")
         os.execve(command[0], command, environment)
-    if by_systemd.runs(directories, otherwise=bool(options.node or options.bind)):
+    if by_systemd.manages_node(directories, otherwise=bool(options.node or options.bind)):
         return _start_by_systemd(directories)
     return _start_in_background(command, environment, directories)
 
@@ -306,17 +306,17 @@ def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -
         if config is not None and config.engine == "corosync":
             service.start_for(_node(options))
     except (OSError, RingUnusable) as error:
-        _complain(f"heartbeat: {error}\nheartbeat: nothing was started")
+        _print_error(f"heartbeat: {error}\nheartbeat: nothing was started")
         return NOT_CONFIGURED if isinstance(error, RingUnusable) else FAILED
     return OK
 
 
 def _start_by_systemd(directories: NodeDirectories) -> int:
-    if reason := by_systemd.order("start", by_systemd.UNIT):
-        _complain(f"heartbeat: {reason}")
+    if reason := by_systemd.run_systemctl("start", by_systemd.UNIT):
+        _print_error(f"heartbeat: {reason}")
         return FAILED
-    running = _ask(directories)
-    _say(f"heartbeat is started on {running.node} (pid {running.pid})" if running else "heartbeat is started")
+    running = _query_status(directories)
+    _print(f"heartbeat is started on {running.node} (pid {running.pid})" if running else "heartbeat is started")
     return OK
 
 
@@ -324,20 +324,20 @@ def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: 
     """Validate the configuration files, print errors and warnings, and return an exit code."""
     checked = check_all(directories, _node(options))
     for line in checked.lines:
-        _complain(line)
+        _print_error(line)
     if checked.config is None:
         files = [*(directories.config / name for name in CONFIGURATION), directories.cib / "cib.xml"]
-        hidden = [path for path in files if _is_hidden(path)]
+        hidden = [path for path in files if _read_denied(path)]
         return NO_PERMISSION if hidden else NOT_CONFIGURED
     if not quiet:
         whose = (
             "for engine corosync" if checked.config.engine == "corosync" else f"of {len(checked.config.nodes)} nodes"
         )
-        _say(f"{directories.config}: the configuration {whose} is valid")
+        _print(f"{directories.config}: the configuration {whose} is valid")
     return OK
 
 
-def _is_hidden(path: Path) -> bool:
+def _read_denied(path: Path) -> bool:
     """Return whether the current user lacks permission to read the file."""
     try:
         path.open("rb").close()
@@ -377,20 +377,20 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
         if code is not None:
             said = daemon.stderr.read().decode(errors="replace").rstrip()
             if said:
-                _complain(said)
-            _complain(
+                _print_error(said)
+            _print_error(
                 f"heartbeat: the daemon exited during startup (exit code {code})" + ("" if said else "; see its log")
             )
             return code if code in (FAILED, NOT_CONFIGURED) else FAILED
-        running = _ask(directories)
+        running = _query_status(directories)
         if running is not None and running.pid == daemon.pid:
-            _say(f"heartbeat is started on {running.node} (pid {running.pid})")
+            _print(f"heartbeat is started on {running.node} (pid {running.pid})")
             daemon.returncode = 0  # the daemon outlives this command, so Popen must not wait for it
             return OK
         time.sleep(0.02)
     daemon.kill()
     daemon.communicate()
-    _complain(f"heartbeat: the daemon did not respond within {START_S_MAX:g} s and was killed; see its log")
+    _print_error(f"heartbeat: the daemon did not respond within {START_S_MAX:g} s and was killed; see its log")
     return FAILED
 
 
@@ -401,41 +401,41 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
     try:
         connection = BlockingConnection(directories.heartbeat_socket, timeout_s=None)
     except DaemonUnreachable:
-        if _may_not_ask(directories):
-            _complain(f"heartbeat: {directories.heartbeat_socket}: permission denied")
+        if _socket_access_denied(directories):
+            _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
-        _say("heartbeat is not running")
+        _print("heartbeat is not running")
         return OK
     with connection:
-        running = _ask(directories)
+        running = _query_status(directories)
         if _names_another_node(options, running):
             return INVALID_ARGUMENT
         unit = _unit_of(running)
         is_for_systemd = unit is not None and unit.control_pid == os.getpid()
         # Restart the unit only after connecting. Otherwise the stop request could reach the new daemon.
-        if restarts_unit and (reason := by_systemd.order("--no-block", "restart", by_systemd.UNIT)):
-            _complain(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
+        if restarts_unit and (reason := by_systemd.run_systemctl("--no-block", "restart", by_systemd.UNIT)):
+            _print_error(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
             return FAILED
-        _tell(connection, StopNode("heartbeat stop"))
+        _send_request(connection, StopNode("heartbeat stop"))
         stopped = _wait_for_end(connection, directories, unit.stop_s_max if unit and is_for_systemd else 0)
         if stopped is None:
-            _complain(f"heartbeat: the node did not stop within {STOP_S_MAX / 60:g} minutes")
+            _print_error(f"heartbeat: the node did not stop within {STOP_S_MAX / 60:g} minutes")
             return FAILED
     if running is not None and not _wait_for_exit(running.pid):
-        _complain(f"heartbeat: the daemon (pid {running.pid}) did not exit")
+        _print_error(f"heartbeat: the daemon (pid {running.pid}) did not exit")
         return FAILED
     if unit is not None and not is_for_systemd:
         # systemd would ignore a start that is requested before it has noticed the exit.
         by_systemd.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
-    _say(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
+    _print(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
     if stopped.left_running:
-        _say(f"left running, because they are not managed now: {', '.join(stopped.left_running)}")
+        _print(f"left running, because they are not managed now: {', '.join(stopped.left_running)}")
     return OK
 
 
 def _unit_of(running: Status | None) -> by_systemd.Unit | None:
     """Return the state of the daemon's systemd unit, or None if systemd did not start the daemon."""
-    unit = by_systemd.look()
+    unit = by_systemd.query_unit()
     return unit if running is not None and unit.main_pid == running.pid else None
 
 
@@ -448,12 +448,12 @@ def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, 
     last, is_bound = Stopped(()), False
     while is_bound or time.monotonic() - begun < max(STOP_S_MAX, granted_s):
         if granted_s and not is_bound:
-            is_bound = _ends_with_machine(directories, granted_s)
-        ready, _, _ = select.select([connection], [], [], TELL_EVERY_S)
+            is_bound = _extend_stop_timeout(directories, granted_s)
+        ready, _, _ = select.select([connection], [], [], PROGRESS_INTERVAL_S)
         if not ready:
-            status = _ask(directories)
+            status = _query_status(directories)
             what = ", ".join(f"{name} {state}" for name, state in status.processes) if status is not None else "ending"
-            _say(f"stopping for {time.monotonic() - begun:.0f} s: {what}")
+            _print(f"stopping for {time.monotonic() - begun:.0f} s: {what}")
             continue
         try:
             last = _permitted(msgspec.msgpack.decode(connection.receive(), type=Stopped | NotPermitted))
@@ -462,20 +462,20 @@ def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, 
     return None
 
 
-def _ends_with_machine(directories: NodeDirectories, granted_s: float) -> bool:
+def _extend_stop_timeout(directories: NodeDirectories, granted_s: float) -> bool:
     """Extend systemd's stop timeout, and return whether the machine is shutting down.
 
     During a shutdown this extension is the last one, so the daemon is sent the deadline.
     """
-    by_systemd.ask_for_time(granted_s)
-    if not by_systemd.machine_goes_down():
+    by_systemd.extend_timeout(granted_s)
+    if not by_systemd.is_shutting_down():
         return False
     within_ms = round(granted_s * 1000 * SHARE_OF_NODE)
     with (
         contextlib.suppress(DaemonUnreachable, TimeoutError),
         BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection,
     ):
-        _tell(connection, StopNode("system shutdown", within_ms))
+        _send_request(connection, StopNode("system shutdown", within_ms))
     return True
 
 
@@ -497,9 +497,11 @@ def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if result == OK and not options.force:
         result = _check_restart(directories)
     if result != OK:
-        _complain("heartbeat: nothing was stopped")
+        _print_error("heartbeat: nothing was stopped")
         return result
-    if by_systemd.runs(directories, otherwise=bool(options.node or options.bind)) and _unit_of(_ask(directories)):
+    if by_systemd.manages_node(directories, otherwise=bool(options.node or options.bind)) and _unit_of(
+        _query_status(directories)
+    ):
         # Use a single systemd job. It continues if this command dies, for example in an SSH session to a virtual IP
         # that moves away.
         return _stop(options, directories, restarts_unit=True) or _wait_for_start(directories)
@@ -511,27 +513,27 @@ def _check_restart(directories: NodeDirectories) -> int:
     try:
         risks = restart_risks(directories)
     except QueryFailed as error:
-        _complain(f"heartbeat: warning: could not check whether the restart is safe: {error}")
+        _print_error(f"heartbeat: warning: could not check whether the restart is safe: {error}")
         return OK
     if not risks:
         return OK
     for line in (*risks, "to restart anyway, run 'heartbeat restart -F'"):
-        _complain(f"heartbeat: {line}")
+        _print_error(f"heartbeat: {line}")
     return FAILED
 
 
 def _wait_for_start(directories: NodeDirectories) -> int:
     by_systemd.wait_while(lambda unit: bool(unit.job))
-    running = _ask(directories)
+    running = _query_status(directories)
     if running is None:
-        _complain(f"heartbeat: the daemon did not restart; run 'systemctl status {by_systemd.UNIT}' for details")
+        _print_error(f"heartbeat: the daemon did not restart; run 'systemctl status {by_systemd.UNIT}' for details")
         return FAILED
-    _say(f"heartbeat is started on {running.node} (pid {running.pid})")
+    _print(f"heartbeat is started on {running.node} (pid {running.pid})")
     return OK
 
 
 def _try_restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    return OK if _ask(directories) is None else _restart(options, directories)
+    return OK if _query_status(directories) is None else _restart(options, directories)
 
 
 # reload
@@ -541,22 +543,22 @@ def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
     """Ask the running daemon to reload ha.cf and authkeys."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=RELOAD_S_MAX) as connection:
-            _tell(connection, TakeFiles(force=options.force))
+            _send_request(connection, TakeFiles(force=options.force))
             taken = _permitted(msgspec.msgpack.decode(connection.receive(), type=FilesTaken | NotPermitted))
     except TimeoutError:
-        _complain(f"heartbeat: the daemon did not respond within {RELOAD_S_MAX:g} s; see its log for the result")
+        _print_error(f"heartbeat: the daemon did not respond within {RELOAD_S_MAX:g} s; see its log for the result")
         return FAILED
     except DaemonUnreachable:
-        if _may_not_ask(directories):
-            _complain(f"heartbeat: {directories.heartbeat_socket}: permission denied")
+        if _socket_access_denied(directories):
+            _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
-        if _ask(directories) is not None:
-            _complain("heartbeat: the running version does not support reload; run 'heartbeat restart' instead")
+        if _query_status(directories) is not None:
+            _print_error("heartbeat: the running version does not support reload; run 'heartbeat restart' instead")
             return FAILED
-        _complain(f"heartbeat is not running on {_node(options)}")
+        _print_error(f"heartbeat is not running on {_node(options)}")
         return NOTHING_TO_RELOAD
-    for line in worded(taken):
-        (_say if taken.ok else _complain)(line)
+    for line in describe_reload(taken):
+        (_print if taken.ok else _print_error)(line)
     return OK if taken.ok else NOT_CONFIGURED
 
 
@@ -564,15 +566,15 @@ def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _status(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    status = _ask(directories)
+    status = _query_status(directories)
     if status is None:
-        if _may_not_ask(directories):
-            _complain(f"heartbeat: {directories.heartbeat_socket}: permission denied")
+        if _socket_access_denied(directories):
+            _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
-        _say(f"heartbeat is not running on {_node(options)}")
+        _print(f"heartbeat is not running on {_node(options)}")
         return NOT_RUNNING
     for line in render_status(status):
-        _say(line)
+        _print(line)
     return OK
 
 
@@ -587,7 +589,7 @@ def render_status(status: Status) -> list[str]:
         lines.append(f"view {status.view.number}: {', '.join(names)}")
         lines.append(f"quorum: {_describe_quorum(status.quorum)}")
     for link in status.links:
-        lines += [_describe_link(link), *_describe_narrow(link)]
+        lines += [_describe_link(link), *_describe_mtu_problems(link)]
     lines += [f"rejecting packets from {each.address}: {each.reason}" for each in status.refused]
     lines += [f"{name}: {state}" for name, state in status.processes]
     return lines
@@ -599,7 +601,7 @@ def _describe_link(link: LinkStatus) -> str:
     return f"link {link.name}: hears {', '.join(link.peers_heard) or 'nobody'}"
 
 
-def _describe_narrow(link: LinkStatus) -> list[str]:
+def _describe_mtu_problems(link: LinkStatus) -> list[str]:
     peers: dict[tuple[int, int], list[str]] = {}
     for path in link.narrow:
         peers.setdefault((path.lost, path.passes), []).append(path.peer)
@@ -618,17 +620,17 @@ def _describe_quorum(quorum: Quorum) -> str:
     return f"yes ({BASES[quorum.basis]}, {votes}{writes})"
 
 
-def _ask(directories: NodeDirectories) -> Status | None:
+def _query_status(directories: NodeDirectories) -> Status | None:
     """Return the daemon's status, or None if it does not respond."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
-            _tell(connection, StatusQuery())
+            _send_request(connection, StatusQuery())
             return _permitted(msgspec.msgpack.decode(connection.receive(), type=Status | NotPermitted))
     except (DaemonUnreachable, TimeoutError, msgspec.MsgspecError):
         return None
 
 
-def _tell(connection: BlockingConnection, message: StatusQuery | StopNode | TakeFiles) -> None:
+def _send_request(connection: BlockingConnection, message: StatusQuery | StopNode | TakeFiles) -> None:
     """Send a request, ignoring a closed connection.
 
     The daemon may reject a client before it has sent anything. The reason can still be read afterwards.
@@ -643,7 +645,7 @@ def _permitted(answer: Answer | NotPermitted) -> Answer:
     return answer
 
 
-def _may_not_ask(directories: NodeDirectories) -> bool:
+def _socket_access_denied(directories: NodeDirectories) -> bool:
     path = directories.heartbeat_socket
     try:
         return path.exists() and not os.access(path, os.R_OK | os.W_OK)

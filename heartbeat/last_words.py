@@ -26,25 +26,25 @@ import msgspec
 
 from heartbeat.daemon.orphaned_resources import POLL_MS, OrphanedResources
 from heartbeat.daemon.saved_plan import SavedPlan, discard_plan, save_plan
-from heartbeat.last_words_plan import DISMISSAL, QUICK_MS, LastWordsPlan, pauses_ms
+from heartbeat.last_words_plan import DISMISSAL, QUICK_MS, CrashAnnouncementPlan, pauses_ms
 from heartbeat.network.interfaces import SocketAddress, socket_address
-from heartbeat.network.link_sender import open_way
+from heartbeat.network.link_sender import open_send_socket
 from heartbeat.packets import Remains
 from heartbeat.realtime import become_realtime, boot_clock
 from ipc.directories import NodeDirectories
 from ipc.note import Level, Note, render
 from ipc.output import follow_rotation
 
-Voice = Callable[[bytes], None]
+Transport = Callable[[bytes], None]
 """A function that sends an announcement by another transport than the plan's links."""
 
 
-def main(arguments: list[str], voice: Voice | None = None) -> None:
+def main(arguments: list[str], voice: Transport | None = None) -> None:
     """Wait for the heartbeat daemon to exit, and send the crash announcements unless it exited cleanly."""
     follow_rotation()
     directories = NodeDirectories.from_environment()
 
-    def save(plan: LastWordsPlan) -> None:
+    def save(plan: CrashAnnouncementPlan) -> None:
         try:
             save_plan(directories.run, SavedPlan(plan, dict(os.environb), on_corosync=voice is not None))
         except OSError as error:
@@ -54,10 +54,12 @@ def main(arguments: list[str], voice: Voice | None = None) -> None:
     with socket.socket(fileno=int(arguments[0])) as connection:
         plan = await_end(connection, save)
     if plan is not None:
-        Speaker(plan, directories, voice).speak()
+        CrashAnnouncer(plan, directories, voice).announce()
 
 
-def await_end(connection: socket.socket, on_plan: Callable[[LastWordsPlan], None]) -> LastWordsPlan | None:
+def await_end(
+    connection: socket.socket, on_plan: Callable[[CrashAnnouncementPlan], None]
+) -> CrashAnnouncementPlan | None:
     """Return the last plan of a process that died, or None if it exited cleanly or sent no plan."""
     newest = None
     while True:
@@ -69,14 +71,16 @@ def await_end(connection: socket.socket, on_plan: Callable[[LastWordsPlan], None
         for descriptor in descriptors:
             with open(descriptor, "rb") as file:
                 file.seek(0)
-                newest = msgspec.msgpack.decode(file.read(), type=LastWordsPlan)
+                newest = msgspec.msgpack.decode(file.read(), type=CrashAnnouncementPlan)
             on_plan(newest)
 
 
-class Speaker:
+class CrashAnnouncer:
     """Sends the prepared crash announcements in order. Each is sent once, because peers reject replays."""
 
-    def __init__(self, plan: LastWordsPlan, directories: NodeDirectories, voice: Voice | None = None) -> None:
+    def __init__(
+        self, plan: CrashAnnouncementPlan, directories: NodeDirectories, voice: Transport | None = None
+    ) -> None:
         self._voice = voice
         self._plan = plan
         self._run = directories.run
@@ -87,9 +91,9 @@ class Speaker:
         for way in plan.ways:
             with contextlib.suppress(OSError):  # the interface is gone; use the other links
                 targets = [socket_address(*target, way.device) for target in way.targets]
-                self._sockets.append((open_way(way), targets))
+                self._sockets.append((open_send_socket(way), targets))
 
-    def speak(self) -> bool:
+    def announce(self) -> bool:
         """Report to the peers until the stops have ended. Return whether all resources are stopped."""
         self._note(
             "warning",

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import msgspec
 
 QUICK_MS = 50
-QUICK_WORDS = 20
+QUICK_ANNOUNCEMENTS = 20
 """The number of initial announcements sent in quick succession, so that one arrives within deadtime despite loss."""
 
 SLOW_MS = 1000
@@ -22,8 +22,8 @@ HOLDS_MS = 3 * SLOW_MS + 500
 This tolerates two lost datagrams, and limits the failover delay if the machine loses power while draining.
 """
 
-EMPTYING_WORDS = QUICK_WORDS + EMPTYING_MS_MAX // SLOW_MS
-FINAL_WORDS = 10
+DRAIN_ANNOUNCEMENTS = QUICK_ANNOUNCEMENTS + EMPTYING_MS_MAX // SLOW_MS
+FINAL_ANNOUNCEMENTS = 10
 """The number of times that the final result is announced."""
 
 DISMISSAL = b"dismissed"
@@ -39,7 +39,7 @@ class LinkTarget(msgspec.Struct, frozen=True):
     """The TTL of multicast datagrams."""
 
 
-class LastWordsPlan(msgspec.Struct, frozen=True):
+class CrashAnnouncementPlan(msgspec.Struct, frozen=True):
     """The datagrams to send after a crash, and their destinations. Each plan completely replaces the previous one."""
 
     node: str
@@ -54,5 +54,5 @@ class LastWordsPlan(msgspec.Struct, frozen=True):
 
 def pauses_ms() -> Iterator[int]:
     """Yield the delay after each draining announcement."""
-    for number in range(EMPTYING_WORDS):
-        yield QUICK_MS if number < QUICK_WORDS else SLOW_MS
+    for number in range(DRAIN_ANNOUNCEMENTS):
+        yield QUICK_MS if number < QUICK_ANNOUNCEMENTS else SLOW_MS

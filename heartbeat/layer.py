@@ -27,7 +27,7 @@ from heartbeat.messages import (
     ViewLost,
     Welcome,
 )
-from heartbeat.quorum.self_reset import VOTERS_MIN, PeerPromises, Promise
+from heartbeat.quorum.self_reset import VOTERS_MIN, PeerPromises, ResetPromise
 from heartbeat.supervision.events import (
     Begin,
     ChildAttached,
@@ -41,8 +41,8 @@ from heartbeat.supervision.events import (
 )
 from heartbeat.supervision.supervisor import Supervisor
 from heartbeat.views.departed import Departed
-from heartbeat.views.durable_promises import DurablePromises
-from heartbeat.views.emptying import Emptying
+from heartbeat.views.durable_promises import DurableStateTracker
+from heartbeat.views.emptying import DrainingPeers
 from ipc.note import Note
 from ipc.supervision import ViewState
 from ipc.units import Milliseconds
@@ -50,7 +50,7 @@ from ipc.units import Milliseconds
 EngineEffect = TypeVar("EngineEffect")
 
 
-class Life(Enum):
+class Lifecycle(Enum):
     """The lifecycle phase of the node's current incarnation."""
 
     BEGINNING = "beginning"
@@ -64,12 +64,12 @@ class Life(Enum):
 class MessagingLayer(ABC, Generic[EngineEffect]):
     """The base class of the top-level cores of the native and Corosync cluster stacks."""
 
-    def __init__(self, name: str, settings: ClusterSettings, saved: DurableState, promise: Promise) -> None:
+    def __init__(self, name: str, settings: ClusterSettings, saved: DurableState, promise: ResetPromise) -> None:
         self._name = name
         self._settings = settings
-        self._promises = DurablePromises(saved)
+        self._promises = DurableStateTracker(saved)
         self._supervisor = Supervisor(settings.crmd_restart_bound_ms)
-        self._life = Life.BEGINNING
+        self._lifecycle = Lifecycle.BEGINNING
         self._me = Member(name, saved.generation)
         self._voted_before = saved.voted
         self._informed: tuple[Member, ...] = ()
@@ -83,11 +83,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         start them.
         """
         self._departed = Departed()
-        self._emptying = Emptying()
-        self._emptying_told = NodesEmptying(())
+        self._draining = DrainingPeers()
+        self._draining_reported = NodesEmptying(())
         self._promise = promise
         self._peer_promises = PeerPromises()
-        self._resets_told: tuple[SelfReset, ...] = ()
+        self._resets_reported: tuple[SelfReset, ...] = ()
         self._predecessor_alive = False
         self._peer_states: dict[Member, PeerState] = {}
         self._peers_changed = False
@@ -120,7 +120,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         """Return the controller state that each other member reports."""
 
     @abstractmethod
-    def _live(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+    def _on_incarnation_started(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         """Start communicating as a new incarnation."""
 
     @abstractmethod
@@ -128,7 +128,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         """Handle a change in whether this node is ready to be a member."""
 
     @abstractmethod
-    def _take_leave(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+    def _announce_leave(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         """Send the leave announcement, and exit afterwards."""
 
     # state that the I/O shell reads
@@ -136,7 +136,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @property
     def me(self) -> Member | None:
         """This node's incarnation, or None until its generation is on disk."""
-        return self._me if self._life in (Life.LIVING, Life.LEAVING) else None
+        return self._me if self._lifecycle in (Lifecycle.LIVING, Lifecycle.LEAVING) else None
 
     @property
     def left_running(self) -> tuple[str, ...]:
@@ -150,7 +150,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     def may_feed_watchdog(self, now: Milliseconds) -> bool:
         """Return whether the watchdog may be fed. It must not be fed once the peers may be waiting for a reset."""
-        return self._promise.may_feed(self._voters, self._departed.outside(self.view), now)
+        return self._promise.may_feed(self._voters, self._departed.known_down(self.view), now)
 
     @property
     def takeover_ms(self) -> int:
@@ -177,11 +177,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         if self._relying().difference(self.view.names if self.view else ()):
             longest_ms = timeout_ms  # a lost peer cannot learn of a longer timeout
         is_wanted = promise.wanted and len(self._voters) >= VOTERS_MIN
-        return WatchdogNow(timeout_ms, promise.needed_ms, longest_ms, is_wanted, promise.said_ms > 0)
+        return WatchdogNow(timeout_ms, promise.needed_ms, longest_ms, is_wanted, promise.advertised_ms > 0)
 
     def _relying(self) -> set[str]:
         nodes = (*self._voters, *(name for name, _ in self._settings.node_ids))
-        return self._promise.relying(nodes, self._departed.outside(self.view))
+        return self._promise.relying(nodes, self._departed.known_down(self.view))
 
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """Return the node's status for `heartbeat status`."""
@@ -189,7 +189,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             node=self._name,
             pid=pid,
             generation=self._me.generation,
-            state=self._life.value,
+            state=self._lifecycle.value,
             view=self.view,
             quorum=self.quorum,
             links=links,
@@ -208,22 +208,24 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     def _boot(self, booted: Booted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         self._predecessor_alive = booted.predecessor_alive
         self._promise.armed(booted.watchdog_ms)
-        return [*self._begin_life(), *self._supervise(Begin(), now)]
+        return [*self._begin_incarnation(), *self._supervise(Begin(), now)]
 
-    def _begin_life(self) -> list[LayerEffect | EngineEffect]:
-        self._life = Life.BEGINNING
+    def _begin_incarnation(self) -> list[LayerEffect | EngineEffect]:
+        self._lifecycle = Lifecycle.BEGINNING
         self._voted_before = self._promises.asked.voted
-        return [self._promises.begin_life()]
+        return [self._promises.allocate_generation()]
 
-    def _child_came(self, event: ChildAttached | ProcessStarted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+    def _on_child_started(
+        self, event: ChildAttached | ProcessStarted, now: Milliseconds
+    ) -> list[LayerEffect | EngineEffect]:
         greeting = self._greet(event) if isinstance(event, ChildAttached) else []
         effects: list[LayerEffect | EngineEffect] = [*greeting, *self._supervise(event, now)]
         if not self._predecessor_alive or event.process != "lrmd":
             return effects
         self._predecessor_alive = False  # a new executor starts only after the old processes have exited
-        return [*effects, *self._live_if_ready(now)] if self._life is Life.BEGINNING else effects
+        return [*effects, *self._activate_if_ready(now)] if self._lifecycle is Lifecycle.BEGINNING else effects
 
-    def _live_if_ready(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+    def _activate_if_ready(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         """Activate the new incarnation once its generation is on disk and the previous crash announcer has finished.
 
         Its first packet makes the peers reject any further announcements of the previous incarnation.
@@ -231,9 +233,9 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         generation = self._promises.synced.generation
         if self._predecessor_alive or generation < self._promises.asked.generation:
             return []
-        self._life = Life.LIVING
+        self._lifecycle = Lifecycle.LIVING
         self._me = Member(self._name, generation)
-        self._promise.new_life()
+        self._promise.start_incarnation()
         self._peer_states.clear()
         note = Note(
             "info",
@@ -241,7 +243,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             f"{self._name} started cluster messaging with generation {generation}",
             {"generation": generation},
         )
-        return [note, *self._live(now)]
+        return [note, *self._on_incarnation_started(now)]
 
     def _stop_ready(self, message: StopReady) -> None:
         self.awaited = message.awaited
@@ -249,14 +251,14 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             self._informed = self.view.members if self.view is not None and self.view.number == message.view else ()
 
     def _leave(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        if self._life is not Life.LIVING:
+        if self._lifecycle is not Lifecycle.LIVING:
             return self._end(0, reason)
         # Every member knows about incoming migrations from this node's operation history.
         informed = self._informed if self.left_running or self.view is None else self.view.members
         know = {self._name, *(member.name for member in informed)}
-        down = self._departed.outside(self.view)
+        down = self._departed.known_down(self.view)
         may_run = bool(self.left_running or self.awaited)
-        self.keeps_watchdog = may_run and not self._promise.may_end(know, self._voters, down)
+        self.keeps_watchdog = may_run and not self._promise.may_disarm(know, self._voters, down)
         members = self.view.members if self.left_running and self.view is not None else ()
         if strangers := [member.name for member in members if member not in self._informed]:
             # These members joined after the controller finished. A leave announcement would imply to them that nothing
@@ -266,22 +268,22 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
                 "exiting without a leave announcement: the resources left running here are unknown to "
                 f"{', '.join(strangers)}",
             )
-        self._life = Life.LEAVING
-        return [Note("notice", "node.leaving", f"{self._name} is leaving the cluster"), *self._take_leave(now)]
+        self._lifecycle = Lifecycle.LEAVING
+        return [Note("notice", "node.leaving", f"{self._name} is leaving the cluster"), *self._announce_leave(now)]
 
     def _end(self, code: int, reason: str) -> list[LayerEffect | EngineEffect]:
-        self._life = Life.OVER
+        self._lifecycle = Lifecycle.OVER
         return [Note("notice" if code == 0 else "critical", "node.exit", reason), EndHeartbeat(code, reason)]
 
     def _reset(self, reason: str) -> list[LayerEffect | EngineEffect]:
-        self._life = Life.OVER
+        self._lifecycle = Lifecycle.OVER
         return [Note("critical", "node.reset", f"Rebooting this node: {reason}"), RebootNode(reason)]
 
     def _settle_promise(self, now: Milliseconds) -> list[LayerEffect]:
         if not (self._promise.wanted or self._promise.given):
             return []
         view = self.view if self.quorum.basis == "majority" else None
-        given = self._promise.settle(view, self._voters, self._departed.outside(self.view), now)
+        given = self._promise.settle(view, self._voters, self._departed.known_down(self.view), now)
         if given is None:
             return []
         text = (
@@ -301,11 +303,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
                 case SayGoodbye(reason):
                     effects += self._leave(reason, now)
                 case EndHeartbeat():
-                    self._life = Life.OVER
+                    self._lifecycle = Lifecycle.OVER
                     effects.append(effect)
                 case _:
                     effects.append(effect)
-        if self._supervisor.ready != was_ready and self._life is Life.LIVING:
+        if self._supervisor.ready != was_ready and self._lifecycle is Lifecycle.LIVING:
             effects += self._readiness_changed(now)
         return effects
 
@@ -313,7 +315,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         view = self.view
         if event.process == "lrmd":
             return [TellExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
-        self._resets_told = ()
+        self._resets_reported = ()
         self._peer_states = dict(self._members_states())
         lost, lost_at = self._departed.lost(view)
         welcome = Welcome(
@@ -324,12 +326,12 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             view=view,
             quorum=self.quorum,
             peers=tuple((member.name, state) for member, state in self._peer_states.items()),
-            down=self._departed.outside(view),
-            emptying=self._emptying.nodes,
+            down=self._departed.known_down(view),
+            emptying=self._draining.nodes,
             takes_files=True,
             lost=lost,
             lost_at=lost_at,
-            stop_failed=self._emptying.stop_failed(self._departed.outside(view)),
+            stop_failed=self._draining.stop_failed(self._departed.known_down(view)),
         )
         return [ToController(welcome)]
 
@@ -339,9 +341,9 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._peers_changed = True
         self._departed.installed(view, left, lost, detected_at)
         self._peer_promises.left(left)
-        return [*self._emptying.installed(view)]
+        return [*self._draining.installed(view)]
 
-    def _tell_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+    def _notify_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         """Send a new view to the executor and then to the controller.
 
         In the opposite order, the executor could reject the controller's first request.
@@ -350,32 +352,32 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         company = self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
         return [TellExecutor(ViewState(view.number, self._me.generation)), ToController(message), *company]
 
-    def _tell_view_lost(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+    def _notify_view_lost(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         self._departed.forget()
         self._peer_promises.forget()
         company = self._supervise(CompanyChanged(accompanied=False), now)
         return [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason)), *company]
 
-    def _tell_news(self, now: Milliseconds) -> list[LayerEffect]:
+    def _notify_changes(self, now: Milliseconds) -> list[LayerEffect]:
         """Notify the controller of changed peer states, draining nodes and watchdog promises.
 
         This runs after each event. The controller must learn that a node is draining before it gets a view without that
         node.
         """
-        if self._life is Life.OVER:
+        if self._lifecycle is Lifecycle.OVER:
             return []
-        effects = self._settle_promise(now) if self._life is Life.LIVING else []
-        effects += self._tell_peer_states()
-        emptying = NodesEmptying(self._emptying.nodes, self._emptying.stop_failed(self._departed.outside(self.view)))
-        if emptying != self._emptying_told:
-            self._emptying_told = emptying
+        effects = self._settle_promise(now) if self._lifecycle is Lifecycle.LIVING else []
+        effects += self._notify_peer_states()
+        emptying = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
+        if emptying != self._draining_reported:
+            self._draining_reported = emptying
             effects.append(ToController(emptying))
-        if (given := self._peer_promises.given) != self._resets_told:
-            self._resets_told = given
+        if (given := self._peer_promises.given) != self._resets_reported:
+            self._resets_reported = given
             effects.append(ToController(SelfResets(given)))
         return effects
 
-    def _tell_peer_states(self) -> list[LayerEffect]:
+    def _notify_peer_states(self) -> list[LayerEffect]:
         """Notify the controller of changes in the other controllers' states. A new member is assumed to be up."""
         if not self._peers_changed:
             return []

@@ -22,7 +22,7 @@ from heartbeat.events import (
     Reconfigured,
     SendDatagram,
 )
-from heartbeat.layer import Life, MessagingLayer
+from heartbeat.layer import Lifecycle, MessagingLayer
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -43,7 +43,7 @@ from heartbeat.messages import (
     ViewInstalled,
 )
 from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
-from heartbeat.quorum.self_reset import Promise
+from heartbeat.quorum.self_reset import ResetPromise
 from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
 from heartbeat.quorum.state import QuorumState
 from heartbeat.session.delivery import Session
@@ -73,12 +73,12 @@ from heartbeat.supervision.events import (
 )
 from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import FEW_PEERS, Timing
-from heartbeat.views.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
+from heartbeat.views.announcer import EARLY_TIMER, AdvertisedState, Announcer, HeartbeatExtras
 from heartbeat.views.detector import TIMER_PREFIX as DETECTOR_TIMERS
 from heartbeat.views.detector import Detector
 from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
 from heartbeat.views.membership import BOUND_TIMER, Dropped, Membership, MembershipEffect
-from heartbeat.views.versions import Strangers, is_understood, why_to_leave
+from heartbeat.views.versions import IncompatiblePeers, is_understood, why_to_leave
 from heartbeat.views.view_change import Installed
 from ipc.limits import MESSAGE_BYTES_MAX
 from ipc.note import Note
@@ -107,18 +107,18 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         The configured `nodes` are the voters until `saved` contains a voter list. `settings` is passed to the
         controller. `message_max` limits controller messages, in bytes. `ties` configures the two-node tiebreakers.
         """
-        super().__init__(name, settings, saved, Promise(name, timing.keepalive_ms, timing.deadtime_ms))
+        super().__init__(name, settings, saved, ResetPromise(name, timing.keepalive_ms, timing.deadtime_ms))
         self._message_max = message_max
         self._configured = nodes
         self._timing = timing
-        self._standing = QuorumState(name, saved.nodes or nodes, timing, ties, contested=saved.contested)
+        self._quorum_state = QuorumState(name, saved.nodes or nodes, timing, ties, contested=saved.contested)
         self._detector = Detector(timing.deadtime_ms, timing.warntime_ms)
         self._membership = Membership(self._me, self._timing, self._promises, self._detector, saved.voted)
         self._session: Session | None = None
         self._announcer = Announcer(self._me, timing)
         self._goodbyes_left = 0
         self._noted: set[Member | str] = set()
-        self._strangers = Strangers()
+        self._strangers = IncompatiblePeers()
 
     # state that the I/O shell reads
 
@@ -140,7 +140,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     @property
     def rest_ms(self) -> int:
         """How long reads may be delayed to batch datagrams. This is 0 during a membership change."""
-        return 0 if self._membership.is_agreeing else self._timing.rest_ms(len(self._detector.heard))
+        return 0 if self._membership.is_agreeing else self._timing.read_delay_ms(len(self._detector.heard))
 
     def would_lose(self, timer: str, now: Milliseconds) -> bool:
         """Return whether firing this detector timer now would declare a peer lost."""
@@ -155,31 +155,31 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     @property
     def quorum(self) -> Quorum:
         """The quorum state of the current view."""
-        return self._standing.result
+        return self._quorum_state.result
 
     @property
     def arbiter_stance(self) -> int:
         """This node's arbiter mode, as far as the peer has acknowledged it."""
-        return self._standing.agreed_stance
+        return self._quorum_state.agreed_stance
 
     @property
     def _voters(self) -> tuple[str, ...]:
-        return self._standing.nodes
+        return self._quorum_state.nodes
 
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """Return the answer to StatusQuery, with the state of the arbiter."""
-        return replace(super().status(pid, links, now), is_arbiter_silent=self._standing.is_arbiter_silent(now))
+        return replace(super().status(pid, links, now), is_arbiter_silent=self._quorum_state.is_arbiter_silent(now))
 
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
-        return [*self._standing.status(now)]
+        return [*self._quorum_state.status(now)]
 
     # event handling
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         """Handle one event and return the effects to perform, in order."""
-        if self._life is Life.OVER:
+        if self._lifecycle is Lifecycle.OVER:
             return []
-        return [*self._dispatch(event, now), *self._tell_news(now), *self._announce(now)]
+        return [*self._dispatch(event, now), *self._notify_changes(now), *self._announce(now)]
 
     def _dispatch(self, event: Event, now: Milliseconds) -> list[Effect]:
         match event:
@@ -187,16 +187,16 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                 return self._datagram(packet, now)
             case TimerFired(name):
                 return self._timer(name, now)
-            case PeerLinkUp(peer, link) if self._life is Life.BEGINNING:
+            case PeerLinkUp(peer, link) if self._lifecycle is Lifecycle.BEGINNING:
                 return [CloseLink(peer, link, "this node is rejoining the cluster")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
-                return self._converse(event, now)
+                return self._run_session(event, now)
             case Booted():
-                return [*self._standing.notes(self._configured), *self._boot(event, now)]
+                return [*self._quorum_state.notes(self._configured), *self._boot(event, now)]
             case ArbiterSaid(answer):
-                return self._standing.arbiter_said(answer, now)
+                return self._quorum_state.on_arbiter_reply(answer, now)
             case AddressAnswered(asked_at):
-                return self._standing.address_answered(asked_at, now)
+                return self._quorum_state.address_answered(asked_at, now)
             case Persisted(token):
                 return self._persisted(token, now)
             case PersistFailed(reason=reason):
@@ -206,9 +206,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             case Paused(duration_ms):
                 return self._paused(duration_ms, now)
             case ControllerSaid(message):
-                return self._controller_said(message, now)
+                return self._on_controller_message(message, now)
             case ChildAttached() | ProcessStarted():
-                return self._child_came(event, now)
+                return self._on_child_started(event, now)
             case StopNodeAsked() | ProcessExited() | ProcessStarved() | ChildDetached() | ExecutorReported():
                 return self._supervise(event, now)
 
@@ -216,8 +216,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
         if name.startswith(EMPTYING_TIMERS):
-            return [*self._emptying.expire(name.removeprefix(EMPTYING_TIMERS))]
-        if self._life is Life.BEGINNING:
+            return [*self._draining.expire(name.removeprefix(EMPTYING_TIMERS))]
+        if self._lifecycle is Lifecycle.BEGINNING:
             return []
         if name in (HEARTBEAT_TIMER, EARLY_TIMER) and self._membership.is_overdue(now):
             # Late timers can fire in any order, and a heartbeat must never advertise an expired view.
@@ -227,11 +227,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if name == EARLY_TIMER:
             return []  # `handle` checks after every event whether an early heartbeat is due
         if name == GOODBYE_TIMER:
-            return self._say_goodbye(now)
+            return self._send_leave_announcement(now)
         if name.startswith(STANDING_TIMERS):
-            return self._standing.timer(name, now)
+            return self._quorum_state.timer(name, now)
         if name.startswith("session."):
-            return self._converse(TimerFired(name), now)
+            return self._run_session(TimerFired(name), now)
         if name.startswith(DETECTOR_TIMERS):
             return self._detector_timer(name.removeprefix(DETECTOR_TIMERS), now)
         return self._membership_effects(self._membership.timer(name, now), now)
@@ -241,27 +241,27 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _persisted(self, token: int, now: Milliseconds) -> list[Effect]:
         self._promises.persisted(token)
         synced = self._promises.synced
-        effects = [*self._standing.count_by(synced.nodes, now), *self._keep_contested()]
-        if self._life is not Life.BEGINNING:
-            return [*effects, *self._membership_effects(self._membership.promised(now), now)]
-        return [*effects, *self._live_if_ready(now)]
+        effects = [*self._quorum_state.set_voters(synced.nodes, now), *self._persist_contested()]
+        if self._lifecycle is not Lifecycle.BEGINNING:
+            return [*effects, *self._membership_effects(self._membership.on_persisted(now), now)]
+        return [*effects, *self._activate_if_ready(now)]
 
-    def _live(self, now: Milliseconds) -> list[Effect]:
+    def _on_incarnation_started(self, now: Milliseconds) -> list[Effect]:
         me = self._me
         self._announcer = Announcer(me, self._timing)
         self._noted.clear()
         self._detector = Detector(self._timing.deadtime_ms, self._timing.warntime_ms)
         self._membership = Membership(me, self._timing, self._promises, self._detector, self._voted_before)
         effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
-        effects += self._standing.live(me, self._detector, now)
-        effects += self._converse(LifeChanged(me), now)  # closes the previous incarnation's connections
+        effects += self._quorum_state.start_incarnation(me, self._detector, now)
+        effects += self._run_session(LifeChanged(me), now)  # closes the previous incarnation's connections
         self._session = Session(me, self._message_max)
-        began = self._membership.begin(self._standing.nodes, self._supervisor.ready, now)
+        began = self._membership.begin(self._quorum_state.nodes, self._supervisor.ready, now)
         return [*effects, *self._membership_effects(began, now)]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[Effect]:
         """Start a new incarnation after a long pause, because the peers may have continued without this node."""
-        if self._life is not Life.LIVING:
+        if self._lifecycle is not Lifecycle.LIVING:
             return []
         reason = f"this node was paused for {duration_ms} ms"
         if self._promise.broken_by(duration_ms):
@@ -273,23 +273,23 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             Note("warning", "node.paused", f"{reason}; rejoining the cluster", {"duration_ms": int(duration_ms)})
         )
         self._membership.leave(now)  # discard the effects, because the old incarnation must not send
-        self._standing.end_life()
-        return [*effects, *self._begin_life()]
+        self._quorum_state.end_incarnation()
+        return [*effects, *self._begin_incarnation()]
 
     def _readiness_changed(self, now: Milliseconds) -> list[Effect]:
         return self._membership_effects(self._membership.set_ready(self._supervisor.ready, now), now)
 
-    def _take_leave(self, now: Milliseconds) -> list[Effect]:
+    def _announce_leave(self, now: Milliseconds) -> list[Effect]:
         withdrawal = self._membership_effects(self._membership.leave(now), now)
         self._goodbyes_left = 1 + self._timing.keepalive_ms // self._timing.resend_ms if self._detector.hears else 1
-        return [*withdrawal, *self._say_goodbye(now)]
+        return [*withdrawal, *self._send_leave_announcement(now)]
 
-    def _say_goodbye(self, now: Milliseconds) -> list[Effect]:
+    def _send_leave_announcement(self, now: Milliseconds) -> list[Effect]:
         """Send the next leave announcement, or exit after the last one.
 
         It is repeated because the peers would wait for deadtime if a single datagram were lost.
         """
-        if self._life is not Life.LEAVING:
+        if self._lifecycle is not Lifecycle.LEAVING:
             return []
         if self._goodbyes_left == 0:
             return self._end(0, "this node left the cluster")
@@ -300,10 +300,12 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     # heartbeats
 
     def _announce(self, now: Milliseconds) -> list[Effect]:
-        if self._life is not Life.LIVING:
+        if self._lifecycle is not Lifecycle.LIVING:
             return []
         membership = self._membership
-        due = self._announcer.is_due(self._words(), now, is_adrift=membership.is_adrift, others=membership.others)
+        due = self._announcer.is_due(
+            self._advertised_state(), now, is_adrift=membership.is_adrift, others=membership.others
+        )
         if isinstance(due, SetTimer):
             return [due]
         if due and len(self._detector.heard) > FEW_PEERS:
@@ -313,54 +315,54 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _heartbeat(self, now: Milliseconds) -> SendDatagram:
         aside = HeartbeatExtras(
             voted=self._membership.voted,
-            answers=self._answers(now),
-            arbiter=self._standing.stance,
-            reaches=self._standing.reaches(now),
+            answers=self._acknowledgements(now),
+            arbiter=self._quorum_state.stance,
+            reaches=self._quorum_state.reaches(now),
             quorate=self.quorum.quorate,
         )
-        beat = self._announcer.say(self._words(), aside, now)
+        beat = self._announcer.next_heartbeat(self._advertised_state(), aside, now)
         self._promise.sent(self._announcer.sequence, now)
-        self._standing.sent(self._announcer.sequence)
+        self._quorum_state.sent(self._announcer.sequence)
         return beat
 
-    def _answers(self, now: Milliseconds) -> tuple[int, ...]:
+    def _acknowledgements(self, now: Milliseconds) -> tuple[int, ...]:
         """Return the sequence number to acknowledge for each reachable peer, or 0 if the peer may be excluded."""
         heard = self._detector.heard
-        asked = self._promise.wanted or self._standing.needs_answers
+        asked = self._promise.wanted or self._quorum_state.needs_answers
         if not asked and not any(beat.resets_after_ms for beat in heard.values()):
             return ()
         return tuple(
             heard[peer.name].sequence if self._membership.vouches_for(peer, now) else 0 for peer in self._detector.hears
         )
 
-    def _words(self) -> Words:
+    def _advertised_state(self) -> AdvertisedState:
         view = self.view
         status: NodeStatus = "starting" if view is None else "active"
-        return Words(
-            status="leaving" if self._life is Life.LEAVING else status,
+        return AdvertisedState(
+            status="leaving" if self._lifecycle is Lifecycle.LEAVING else status,
             view=None if view is None else view_id(view),
             view_size=0 if view is None else len(view.members),
             installed=self._membership.installed,
             hears=self._detector.hears,
             ready=self._supervisor.ready,
             controller=self._supervisor.controller,
-            resets_after_ms=self._promise.said_ms,
+            resets_after_ms=self._promise.advertised_ms,
         )
 
     # the peers
 
     def _datagram(self, packet: Packet, now: Milliseconds) -> list[Effect]:
-        if self._life is Life.BEGINNING:
+        if self._lifecycle is Lifecycle.BEGINNING:
             return []
         if packet.sender.name == self._name:
-            return self._heard_myself(packet.sender)
+            return self._on_own_name(packet.sender)
         if isinstance(packet, Heartbeat):
-            return self._heard(packet, now)
+            return self._on_heartbeat(packet, now)
         if isinstance(packet, LastWord):
-            return self._last_word(packet, now)
+            return self._on_crash_announcement(packet, now)
         return self._membership_effects(self._membership.packet(packet, now), now)
 
-    def _heard_myself(self, sender: Member) -> list[Effect]:
+    def _on_own_name(self, sender: Member) -> list[Effect]:
         """Handle a packet with this node's name. Ignore looped-back packets, and log an error for a duplicate name."""
         if sender.generation <= self._me.generation or sender in self._noted:
             return []
@@ -368,24 +370,28 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         text = f"another node is also named {self._name}; give each node a unique host name and list it in ha.cf"
         return [Note("error", "node.same_name", text, {"generation": sender.generation})]
 
-    def _heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
+    def _on_heartbeat(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
         if not is_understood(heartbeat):
             why = why_to_leave(heartbeat, in_view=self.view is not None)
-            return self._end(1, why) if why else [*self._strangers.heard(heartbeat)]
+            return self._end(1, why) if why else [*self._strangers.warn_once(heartbeat)]
         before = self._detector.heard.get(heartbeat.sender.name)
         changed, noticed = self._detector.receive(heartbeat, now)
         known = self._detector.heard.get(heartbeat.sender.name)
         if known is not heartbeat:
             return [*noticed]
         self._peers_changed = (
-            self._peers_changed or before is None or _of_controller(before) != _of_controller(heartbeat)
+            self._peers_changed or before is None or _controller_fields(before) != _controller_fields(heartbeat)
         )
-        self._promise.heard(heartbeat, self._me)
-        self._peer_promises.heard(heartbeat, self.view)
-        effects = [*noticed, *self._note_without_vote(heartbeat.sender.name), *self._standing.heard(heartbeat, now)]
-        return [*effects, *self._membership_effects(self._membership.heard(heartbeat, changed, now), now)]
+        self._promise.record_acknowledgement(heartbeat, self._me)
+        self._peer_promises.record_heartbeat(heartbeat, self.view)
+        effects = [
+            *noticed,
+            *self._note_without_vote(heartbeat.sender.name),
+            *self._quorum_state.on_heartbeat(heartbeat, now),
+        ]
+        return [*effects, *self._membership_effects(self._membership.on_heartbeat(heartbeat, changed, now), now)]
 
-    def _last_word(self, word: LastWord, now: Milliseconds) -> list[Effect]:
+    def _on_crash_announcement(self, word: LastWord, now: Milliseconds) -> list[Effect]:
         """Handle a crash announcement.
 
         Without fencing, a node that has stopped all resources is declared lost immediately. This does not apply with
@@ -394,16 +400,16 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         """
         if self._detector.is_superseded(word.sender):
             return []
-        effects: list[Effect] = [*self._emptying.heard(word, now)]
+        effects: list[Effect] = [*self._draining.on_announcement(word, now)]
         if word.remains == "empty" and not self._supervisor.fencing:
             effects += self._detector.suspect(
                 word.sender, "its heartbeat daemon died, and all its resources have stopped", now
             )
-            effects += self._membership_effects(self._membership.hearing_changed(now), now)
+            effects += self._membership_effects(self._membership.on_peer_lost(now), now)
         return effects
 
     def _note_without_vote(self, name: str) -> list[Effect]:
-        if name in self._standing.nodes or name in self._noted:
+        if name in self._quorum_state.nodes or name in self._noted:
             return []
         self._noted.add(name)
         text = f"{name} has joined without a vote; run 'crm node add {name}' to count it towards quorum"
@@ -413,7 +419,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         died, noticed = self._detector.expire(name, now)
         if not died:
             return [*noticed]
-        return [*noticed, *self._membership_effects(self._membership.hearing_changed(now), now)]
+        return [*noticed, *self._membership_effects(self._membership.on_peer_lost(now), now)]
 
     # views
 
@@ -425,7 +431,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                     performed += self._installed(effect, now)
                 case Dropped(reason):
                     performed += self._out_of_view(reason, now)
-                    performed += self._converse(MembersLost(), now)
+                    performed += self._run_session(MembersLost(), now)
                 case _:
                     performed.append(effect)
         return performed
@@ -433,22 +439,22 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _installed(self, installed: Installed, now: Milliseconds) -> list[Effect]:
         view = installed.view
         back = self._remember_view(view, installed.left, installed.lost, installed.detected_at)
-        self._standing.installed(view, installed.still_heard, self._departed.outside(view), now)
+        self._quorum_state.installed(view, installed.still_heard, self._departed.known_down(view), now)
         message = ViewInstalled(
             view, self.quorum, installed.left, installed.lost, installed.detected_at, installed.deaf
         )
-        effects: list[Effect] = [*back, *self._tell_view(message, now)]
-        effects += self._converse(MembersChanged(view), now)
+        effects: list[Effect] = [*back, *self._notify_view(message, now)]
+        effects += self._run_session(MembersChanged(view), now)
         if self.quorum.basis == "majority" and not self._promises.asked.nodes:
-            effects.append(self._promises.keep_nodes(self._standing.nodes))
-        return [*effects, *self._standing.after_installed(installed.still_heard, now), *self._keep_contested()]
+            effects.append(self._promises.save_voters(self._quorum_state.nodes))
+        return [*effects, *self._quorum_state.after_installed(installed.still_heard, now), *self._persist_contested()]
 
-    def _keep_contested(self) -> list[Effect]:
-        return [*self._promises.contest(self._standing.is_contested(self._promises.asked.contested))]
+    def _persist_contested(self) -> list[Effect]:
+        return [*self._promises.contest(self._quorum_state.is_contested(self._promises.asked.contested))]
 
     def _out_of_view(self, reason: str, now: Milliseconds) -> list[Effect]:
-        self._standing.left_view()
-        return self._tell_view_lost(reason, now)
+        self._quorum_state.left_view()
+        return self._notify_view_lost(reason, now)
 
     # reconfiguration
 
@@ -456,31 +462,31 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         """Apply a reloaded ha.cf. Its node list defines the voters only until the cluster first has a majority."""
         self._configured = event.nodes
         if event.pings is not None:
-            self._standing.asks_addresses(event.pings)
-        counted = [] if self._promises.asked.nodes else self._standing.count_by(event.nodes, now)
+            self._quorum_state.set_pings_configured(event.pings)
+        counted = [] if self._promises.asked.nodes else self._quorum_state.set_voters(event.nodes, now)
         retimed = [] if event.timing is None else self._retime(event.timing, now)
-        return [*counted, *retimed, *self._standing.notes(self._configured)]
+        return [*counted, *retimed, *self._quorum_state.notes(self._configured)]
 
     def _retime(self, timing: Timing, now: Milliseconds) -> list[Effect]:
         self._timing = self._announcer.timing = timing
         self._membership.retime(timing)
         self._settings = replace(self._settings, deadtime_ms=timing.deadtime_ms)
         effects: list[Effect] = [ToController(SettingsChanged(self._settings))]
-        if self._life is Life.LIVING:
+        if self._lifecycle is Lifecycle.LIVING:
             effects += self._detector.retime(timing.deadtime_ms, timing.warntime_ms)
             effects += self._timer(HEARTBEAT_TIMER, now)
         return effects
 
     # controller, executor, supervisor
 
-    def _controller_said(
+    def _on_controller_message(
         self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
     ) -> list[Effect]:
         if isinstance(message, StopReady):
             self._stop_ready(message)
         match message:
             case Transmit(to, view, payload):
-                return self._converse(SendPayload(to, view, payload), now)
+                return self._run_session(SendPayload(to, view, payload), now)
             case StopReady(leave) if leave:
                 closed = self._membership_effects(self._membership.close(now), now)
                 return [*closed, *self._supervise(ControllerTold(message), now)]
@@ -488,15 +494,15 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                 changed: list[Effect] = []
                 if isinstance(message, StillHere):
                     self._promise.wanted, self._dc = message.self_resets, message.dc
-                    changed = self._standing.fences(message.fencing, now)
+                    changed = self._quorum_state.set_fencing(message.fencing, now)
                 return [*changed, *self._supervise(ControllerTold(message), now)]
             case NodeList(nodes):
-                return [self._promises.keep_nodes(nodes)] if nodes != self._promises.asked.nodes else []
+                return [self._promises.save_voters(nodes)] if nodes != self._promises.asked.nodes else []
             case KnownDown(name, generation):
                 self._departed.fenced(name, generation, self.view)
                 return [
-                    *self._standing.known_down(self._departed.outside(self.view), now),
-                    *self._keep_contested(),
+                    *self._quorum_state.known_down(self._departed.known_down(self.view), now),
+                    *self._persist_contested(),
                 ]
             case Reset(reason):
                 return self._reset(reason)
@@ -512,8 +518,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     # messages between controllers
 
-    def _converse(self, event: SessionEvent, now: Milliseconds) -> list[Effect]:
-        if self._session is None or self._life is Life.BEGINNING:
+    def _run_session(self, event: SessionEvent, now: Milliseconds) -> list[Effect]:
+        if self._session is None or self._lifecycle is Lifecycle.BEGINNING:
             return []
         effects: list[Effect] = []
         for effect in self._session.handle(event, now):
@@ -522,11 +528,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                     effects.append(ToController(effect))
                 case StreamBroken(peer, reason):
                     effects += self._detector.suspect(peer, reason, now)
-                    effects += self._membership_effects(self._membership.hearing_changed(now), now)
+                    effects += self._membership_effects(self._membership.on_peer_lost(now), now)
                 case _:
                     effects.append(effect)
         return effects
 
 
-def _of_controller(heartbeat: Heartbeat) -> tuple[Member, bool, PeerState]:
+def _controller_fields(heartbeat: Heartbeat) -> tuple[Member, bool, PeerState]:
     return heartbeat.sender, heartbeat.ready, heartbeat.controller

@@ -32,7 +32,7 @@ def starved_ms(pid: int) -> int:
         return 0
 
 
-def keep_small() -> None:
+def release_large_blocks_eagerly() -> None:
     """Make malloc return large blocks to the system immediately, so that they do not stay locked in memory."""
     ctypes.CDLL(None).mallopt(_M_MMAP_THRESHOLD, _LARGE_BLOCK_BYTES)
 
@@ -48,13 +48,13 @@ def become_realtime(priority: int | None) -> list[Note]:
     if refused:
         text = f"Cannot lock memory ({refused}); heartbeats may be delayed when this machine swaps"
         notes.append(Note("warning", "realtime.memory", text))
-    if refused := take_realtime_class(priority or PRIORITY_DEFAULT):
+    if refused := set_realtime_priority(priority or PRIORITY_DEFAULT):
         text = f"Cannot enable real-time scheduling ({refused}); heartbeats may be delayed under high load"
         notes.append(Note("warning", "realtime.class", text))
     return notes
 
 
-def take_realtime_class(priority: int) -> str:
+def set_realtime_priority(priority: int) -> str:
     """Enable real-time scheduling for the calling thread. Return an error message, or an empty string on success."""
     try:
         os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(priority))

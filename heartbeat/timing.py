@@ -54,9 +54,9 @@ class Timing:
         The coordinator usually detects the loss and proposes a view within this time, which makes announcements from
         all other nodes unnecessary.
         """
-        return 2 * self.rest_ms(peers)
+        return 2 * self.read_delay_ms(peers)
 
-    def look_ms(self, peers: int) -> int:
+    def search_interval_ms(self, peers: int) -> int:
         """Return the minimum interval between searches for a better view, which batches simultaneous updates."""
         return min(self.resend_ms, max(0, peers - FEW_PEERS) // 2)
 
@@ -64,7 +64,7 @@ class Timing:
         """Return how long a new view waits before admitting more nodes. Each view costs an election and a full join."""
         return min(4 * self.keepalive_ms, 80 * max(0, peers - FEW_PEERS))
 
-    def rest_ms(self, peers: int) -> int:
+    def read_delay_ms(self, peers: int) -> int:
         """Return how long reads may be delayed to batch heartbeats. A wake-up costs several times as much as a read."""
         return min(
             self.keepalive_ms // 8, (self.deadtime_ms - self.keepalive_ms) // 16, 3 * max(0, peers - 2 * FEW_PEERS)

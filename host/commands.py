@@ -7,7 +7,7 @@ DAEMONS = {
     "pacemaker-schedulerd": "crmsh.tools.daemon_metadata:main_schedulerd",
 }
 """The Pacemaker daemon names that crmsh and pcs run to get option metadata."""
-CARRIED_OUT = DAEMONS | {
+WARM_TOOLS = DAEMONS | {
     "attrd_updater": "crmsh.tools.attrd_updater:main",
     "cibadmin": "crmsh.tools.cibadmin:main",
     "cl_status": "crmsh.tools.cl_status:main",
@@ -33,7 +33,7 @@ CARRIED_OUT = DAEMONS | {
     "stonith_admin": "crmsh.tools.stonith_admin:main",
 }
 """The frequently called tools, which a preloaded server process can run (`crmsh.warm`)."""
-TOOLS = CARRIED_OUT | {
+TOOLS = WARM_TOOLS | {
     "cibsecret": "crmsh.shell.cibsecret:main",
     "crm_report": "crmsh.shell.crm_report:main",
     "crm_shadow": "crmsh.tools.crm_shadow:main",
@@ -50,7 +50,7 @@ COMMANDS = TOOLS | {
     "heartbeat": "heartbeat.command:main",
     "pacekeeper-remoted": "remoted.__main__:main",
 }
-ON_THIS_MACHINE = {
+HOST_COMMANDS = {
     "console": "console.privileged.__main__:main",
     "install": "crmsh.tools.placing:main_install",
     "uninstall": "crmsh.tools.placing:main_uninstall",

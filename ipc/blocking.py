@@ -19,7 +19,7 @@ class DaemonUnreachable(Unreachable):
     """A local daemon's socket cannot be reached. The message names the socket and suggests a fix."""
 
     def __init__(self, path: Path, reason: str) -> None:
-        is_starting = path.name != _FIRST_SOCKET and _answers(path.with_name(_FIRST_SOCKET))
+        is_starting = path.name != _FIRST_SOCKET and _is_listening(path.with_name(_FIRST_SOCKET))
         advice = (
             "it is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
             if is_starting
@@ -29,7 +29,7 @@ class DaemonUnreachable(Unreachable):
         self.path = path
 
 
-def _answers(path: Path) -> bool:
+def _is_listening(path: Path) -> bool:
     """Return whether a process is listening on a Unix socket."""
     with socket.socket(socket.AF_UNIX) as door:
         door.settimeout(1.0)

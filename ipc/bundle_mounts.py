@@ -3,7 +3,7 @@
 INSIDE = "/.pacekeeper"
 """The mount point of the container's host directory inside the container."""
 HOSTS_AGENTS = f"{INSIDE}/ocf"
-FIRST_PROCESS = f"{INSIDE}/first"
+CONTAINER_INIT = f"{INSIDE}/first"
 USUAL_DIRECTORY = "/var/lib/pacekeeper/bundles"
 USUAL_AGENTS = "/usr/lib/ocf"
 ASKER_VARIABLE = "PACEKEEPER_BUNDLE_NODE"

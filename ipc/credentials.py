@@ -8,7 +8,7 @@ import struct
 from dataclasses import dataclass
 from pathlib import Path
 
-from ipc.permissions import Who
+from ipc.permissions import ClientCategory
 
 GROUP = "haclient"
 """The group whose members may connect to the daemons, as in Pacemaker."""
@@ -65,12 +65,12 @@ def group_id() -> int | None:
         return None
 
 
-def who_is(peer: Credentials, group: int | None) -> Who:
+def classify_client(peer: Credentials, group: int | None) -> ClientCategory:
     """Classify a client for the permission table. `group` is the GID of haclient."""
     if peer.uid == 0:
-        return Who.ROOT
+        return ClientCategory.ROOT
     if peer.uid == os.geteuid():
-        return Who.DAEMONS
+        return ClientCategory.DAEMONS
     if group is not None and group in (peer.gid, *peer.groups):
-        return Who.MEMBER
-    return Who.OTHER
+        return ClientCategory.MEMBER
+    return ClientCategory.OTHER

@@ -29,10 +29,10 @@ class EchoSocket:
             self.socket = socket.socket(family, socket.SOCK_DGRAM, _PROTOCOL[family])
         except PermissionError:
             self.socket = socket.socket(family, socket.SOCK_RAW, _PROTOCOL[family])
-            self._hear_only_replies()
+            self._filter_replies()
         self.socket.setblocking(False)
 
-    def ask(self, number: int, address: tuple[str, int] | tuple[str, int, int, int], length: int = 0) -> None:
+    def send_request(self, number: int, address: tuple[str, int] | tuple[str, int, int, int], length: int = 0) -> None:
         """Send an echo request with about `length` bytes of payload. A send error is treated like a lost packet."""
         data = self._token.ljust(length & ~1, b"\0")
         # Derive the identifier from the token. On a ping socket, the kernel overrides it.
@@ -44,7 +44,7 @@ class EchoSocket:
         except OSError:
             return
 
-    def hear(self) -> tuple[str, int] | None:
+    def receive_reply(self) -> tuple[str, int] | None:
         """Read one packet and return its source and sequence number, or None if it is not a reply to this socket.
 
         Raises OSError if no packet is pending, or if a router reported an error for an earlier request.
@@ -61,7 +61,7 @@ class EchoSocket:
         """Close the socket."""
         self.socket.close()
 
-    def _hear_only_replies(self) -> None:
+    def _filter_replies(self) -> None:
         """Make a raw socket drop all ICMP types except echo replies. In both filters, a set bit drops the type."""
         reply = _REPLY[self.family]
         if self.family == socket.AF_INET:

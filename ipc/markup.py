@@ -9,11 +9,11 @@ _IN_ATTRIBUTE = str.maketrans(
 )
 
 
-def in_text(text: str) -> str:
+def escape_xml_text(text: str) -> str:
     """Escape a string for use as XML element content."""
     return text.translate(_IN_TEXT)
 
 
-def in_quotes(value: str) -> str:
+def quote_xml_attribute(value: str) -> str:
     """Escape a string and enclose it in quotes for use as an XML attribute value."""
     return f'"{value.translate(_IN_ATTRIBUTE)}"'

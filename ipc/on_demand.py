@@ -38,7 +38,7 @@ def on_demand(module: str) -> _Module:
     return _Module(module)
 
 
-def load_what_was_put_off() -> None:
+def import_deferred_modules() -> None:
     """Import all deferred modules now, so that a long-running server does not delay later requests."""
     while _put_off:
         import_module(_put_off.pop())

@@ -11,7 +11,7 @@ def give_up_realtime() -> None:
             os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
 
 
-def become_ordinary() -> None:
+def reset_priority() -> None:
     """Drop real-time scheduling, any negative nice value and any protection from the OOM killer."""
     give_up_realtime()
     with contextlib.suppress(OSError):

@@ -41,7 +41,7 @@ def follow_rotation(reopen: Callable[[], None] = reopen_output) -> None:
 
 
 @contextlib.contextmanager
-def rotation_waits() -> Iterator[None]:
+def sighup_blocked() -> Iterator[None]:
     """Block SIGHUP, so that a child started in this context defers the signal until it calls `follow_rotation`."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGHUP,))
     try:

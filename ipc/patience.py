@@ -16,7 +16,7 @@ STRETCH_MAX = 4
 """The maximum factor by which CPU starvation extends a timeout, so that every timeout eventually expires."""
 
 
-class Patience:
+class PauseAwareTimeout:
     """A running timeout that is driven by one named timer and is extended by pauses."""
 
     def __init__(self, timer: str, limit_ms: int, since: Milliseconds) -> None:

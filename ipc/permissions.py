@@ -10,7 +10,7 @@ therefore treat members of haclient differently from each other.
 from enum import Enum
 
 
-class Who(Enum):
+class ClientCategory(Enum):
     """A category of client. The values are the column headings of the table in the manual."""
 
     ROOT = "root"
@@ -37,7 +37,7 @@ class Right(Enum):
     """Allowed only for the user's own files and processes."""
 
 
-class Door(Enum):
+class AccessPoint(Enum):
     """A socket, port or directory through which users can access the cluster."""
 
     HEARTBEAT = "heartbeat.socket"
@@ -50,7 +50,7 @@ class Door(Enum):
     SHADOWS = "shadow copies"
 
 
-class Deed(Enum):
+class Privilege(Enum):
     """An operation that requires permission. The values are the row labels of the table in the manual."""
 
     ASK_STATUS = "read the node's membership, link and process status"
@@ -76,55 +76,55 @@ class Deed(Enum):
 
 _YES, _NO, _LISTS, _OWN = Right.YES, Right.NO, Right.LISTS, Right.OWN
 
-_ROWS: tuple[tuple[Door, Deed, tuple[Right, ...]], ...] = (
+_ROWS: tuple[tuple[AccessPoint, Privilege, tuple[Right, ...]], ...] = (
     # in the order of Who:           root  daemons hacluster member listed unlisted others remote
-    (Door.HEARTBEAT, Deed.ASK_STATUS, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _NO)),
-    (Door.HEARTBEAT, Deed.STOP_NODE, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.HEARTBEAT, Deed.RELOAD, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.HEARTBEAT, Deed.BE_DAEMON, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.EXECUTOR, Deed.ASK_AGENTS, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _NO)),
-    (Door.EXECUTOR, Deed.ORDER, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.CONTROLLER, Deed.SEE_CLUSTER, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _YES)),
-    (Door.CONTROLLER, Deed.READ, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
-    (Door.CONTROLLER, Deed.READ_PRIVATE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
-    (Door.CONTROLLER, Deed.WRITE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
-    (Door.CONTROLLER, Deed.SETTLE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
-    (Door.CONTROLLER, Deed.CHANGE_FILES, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.CONTROLLER, Deed.RUN_COMMANDS, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.CONTROLLER, Deed.ACT_FOR, (_YES, _YES, _YES, _NO, _NO, _NO, _NO, _NO)),
-    (Door.TOOLS, Deed.HAVE_CARRIED_OUT, (_OWN, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.REMOTE, Deed.LOG_IN, (_NO, _NO, _NO, _NO, _NO, _NO, _NO, _YES)),
-    (Door.STATE, Deed.TOUCH_STATE, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.SECRETS, Deed.TOUCH_SECRETS, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
-    (Door.SHADOWS, Deed.TOUCH_SHADOWS, (_YES, _OWN, _OWN, _OWN, _OWN, _OWN, _OWN, _OWN)),
+    (AccessPoint.HEARTBEAT, Privilege.ASK_STATUS, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _NO)),
+    (AccessPoint.HEARTBEAT, Privilege.STOP_NODE, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.HEARTBEAT, Privilege.RELOAD, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.HEARTBEAT, Privilege.BE_DAEMON, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.EXECUTOR, Privilege.ASK_AGENTS, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _NO)),
+    (AccessPoint.EXECUTOR, Privilege.ORDER, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.CONTROLLER, Privilege.SEE_CLUSTER, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _YES)),
+    (AccessPoint.CONTROLLER, Privilege.READ, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
+    (AccessPoint.CONTROLLER, Privilege.READ_PRIVATE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
+    (AccessPoint.CONTROLLER, Privilege.WRITE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
+    (AccessPoint.CONTROLLER, Privilege.SETTLE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
+    (AccessPoint.CONTROLLER, Privilege.CHANGE_FILES, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.CONTROLLER, Privilege.RUN_COMMANDS, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.CONTROLLER, Privilege.ACT_FOR, (_YES, _YES, _YES, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.TOOLS, Privilege.HAVE_CARRIED_OUT, (_OWN, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.REMOTE, Privilege.LOG_IN, (_NO, _NO, _NO, _NO, _NO, _NO, _NO, _YES)),
+    (AccessPoint.STATE, Privilege.TOUCH_STATE, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.SECRETS, Privilege.TOUCH_SECRETS, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (AccessPoint.SHADOWS, Privilege.TOUCH_SHADOWS, (_YES, _OWN, _OWN, _OWN, _OWN, _OWN, _OWN, _OWN)),
 )
 
-DOOR_OF = {deed: door for door, deed, _ in _ROWS}
+ACCESS_POINT_OF = {deed: door for door, deed, _ in _ROWS}
 """The interface of each operation, in table order."""
-_RIGHTS = {deed: dict(zip(Who, rights, strict=True)) for _, deed, rights in _ROWS}
+_RIGHTS = {deed: dict(zip(ClientCategory, rights, strict=True)) for _, deed, rights in _ROWS}
 
 
-def right(who: Who, deed: Deed) -> Right:
+def right(who: ClientCategory, deed: Privilege) -> Right:
     """Return the permission table's entry for a client category and an operation."""
     return _RIGHTS[deed][who]
 
 
-def may(who: Who, deed: Deed) -> bool:
+def may(who: ClientCategory, deed: Privilege) -> bool:
     """Return whether an operation is allowed unconditionally, without consulting ACLs."""
     return right(who, deed) is Right.YES
 
 
-def may_enter(who: Who, door: Door) -> bool:
+def may_enter(who: ClientCategory, door: AccessPoint) -> bool:
     """Return whether a client category may perform any operation on an interface."""
-    return any(right(who, deed) is not Right.NO for deed, its_door in DOOR_OF.items() if its_door is door)
+    return any(right(who, deed) is not Right.NO for deed, its_door in ACCESS_POINT_OF.items() if its_door is door)
 
 
-def those_who_may(deed: Deed) -> str:
+def describe_permitted_users(deed: Privilege) -> str:
     """Describe the users who are unconditionally allowed an operation, for an error message."""
     names = {
-        Who.ROOT: "root",
-        Who.DAEMONS: "the daemons' user",
-        Who.HACLUSTER: "hacluster",
-        Who.MEMBER: "members of haclient",
+        ClientCategory.ROOT: "root",
+        ClientCategory.DAEMONS: "the daemons' user",
+        ClientCategory.HACLUSTER: "hacluster",
+        ClientCategory.MEMBER: "members of haclient",
     }
     return " and ".join(name for who, name in names.items() if may(who, deed))

@@ -10,7 +10,7 @@ from pathlib import Path
 from ipc.directories import NodeDirectories
 
 MARK = "lrm://"
-BROUGHT = "secrets"
+RECEIVED_SECRETS_DIRECTORY = "secrets"
 """The subdirectory of a remote node's run directory that holds the secrets received from a member."""
 BYTES_MAX = 64 * 1024
 """The maximum size of a secret, which must fit into an environment variable."""
@@ -28,16 +28,18 @@ def secret_path(directories: NodeDirectories, resource: str, name: str) -> Path:
     return directories.state / "secrets" / resource / name
 
 
-def brought_path(directories: NodeDirectories, resource: str, name: str) -> Path:
+def received_secret_path(directories: NodeDirectories, resource: str, name: str) -> Path:
     """Return the path at which a remote node temporarily stores a received secret. Raises NoSecret."""
     return (
-        directories.run / BROUGHT / secret_path(directories, resource, name).relative_to(directories.state / "secrets")
+        directories.run
+        / RECEIVED_SECRETS_DIRECTORY
+        / secret_path(directories, resource, name).relative_to(directories.state / "secrets")
     )
 
 
 def read_secret(directories: NodeDirectories, resource: str, name: str) -> str:
     """Return the value of a resource's secret parameter. Raises NoSecret."""
-    brought = brought_path(directories, resource, name)
+    brought = received_secret_path(directories, resource, name)
     path = brought if os.path.exists(brought) else secret_path(directories, resource, name)
     try:
         with path.open("rb") as file:

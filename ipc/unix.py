@@ -9,11 +9,11 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Self
 
-from ipc.credentials import group_id, peer_credentials, who_is
+from ipc.credentials import classify_client, group_id, peer_credentials
 from ipc.frames import MAX_FRAME_BYTES, READ_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.limits import MIB
 from ipc.modes import make_directory
-from ipc.permissions import Door, Who, may_enter
+from ipc.permissions import AccessPoint, ClientCategory, may_enter
 
 BACKLOG = 128
 
@@ -37,10 +37,10 @@ class Connection:
         """The frames queued in this loop iteration, which are sent with a single system call."""
         read_in_pieces(writer.transport)
         self.peer = peer_credentials(writer.get_extra_info("socket"))
-        self.who = Who.OTHER
+        self.who = ClientCategory.OTHER
         """The client's category in the permission table, set by `serve`."""
 
-    def take_at_most(self, frame_bytes: int) -> None:
+    def set_frame_limit(self, frame_bytes: int) -> None:
         """Limit the size of received frames; a larger one ends the connection. Call this before receiving."""
         self._frames = FrameReader(frame_bytes)
 
@@ -113,7 +113,7 @@ class Listener:
             server = await asyncio.start_unix_server(handler, sock=bound, backlog=BACKLOG)
         return cls(server, bound)
 
-    def let_wait(self, count: int) -> None:
+    def set_backlog(self, count: int) -> None:
         """Set the listen backlog. Connections are still accepted a few at a time."""
         self._bound.listen(count)
 
@@ -133,12 +133,12 @@ async def serve(path: Path, handler: Handler) -> Listener:
 
     The socket's file name selects the applicable rows of the permission table.
     """
-    door = Door(path.name)
+    door = AccessPoint(path.name)
 
     async def accepted(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         connection = Connection(reader, writer)
         try:
-            connection.who = who_is(connection.peer, group)
+            connection.who = classify_client(connection.peer, group)
             if may_enter(connection.who, door):
                 await handler(connection)
         except asyncio.CancelledError:
@@ -147,7 +147,7 @@ async def serve(path: Path, handler: Handler) -> Listener:
         finally:
             connection.close()
 
-    _make_room(path)
+    _prepare_socket_path(path)
     with contextlib.ExitStack() as unless_served:
         listener = unless_served.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
         listener.bind(str(path))
@@ -164,14 +164,14 @@ async def connect(path: Path) -> Connection:
     return Connection(reader, writer)
 
 
-def _make_room(path: Path) -> None:
+def _prepare_socket_path(path: Path) -> None:
     make_directory(path.parent, 0o755)
     path.unlink(missing_ok=True)
 
 
-def _set_mode(path: Path, door: Door) -> int | None:
+def _set_mode(path: Path, door: AccessPoint) -> int | None:
     """Set a socket's permissions. Return the GID of haclient if it has access, to avoid repeating a slow lookup."""
-    group = group_id() if may_enter(Who.MEMBER, door) else None
+    group = group_id() if may_enter(ClientCategory.MEMBER, door) else None
     path.chmod(0o600 if group is None else 0o660)
     if group is not None:
         with contextlib.suppress(PermissionError):

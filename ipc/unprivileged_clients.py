@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable
 
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.limits import MIB
 from ipc.note import Note
 from ipc.unix import Connection
@@ -19,10 +19,10 @@ class UnprivilegedClients:
     """Counts the connections of unprivileged users, and logs violations with a rate limit."""
 
     def __init__(self, log: Callable[[Note], None]) -> None:
-        self._counted = CountedNotes(log)
+        self._counted = RateLimitedLog(log)
         self._open: Counter[int] = Counter()
 
-    def come(self, connection: Connection) -> str:
+    def admit(self, connection: Connection) -> str:
         """Admit a client and limit its request size. Return the reason for a rejection, or an empty string."""
         uid = connection.peer.uid
         if self._open[uid] >= EACH_MAX:
@@ -31,17 +31,17 @@ class UnprivilegedClients:
             refusal = f"this daemon already has {ALL_MAX} connections from unprivileged users: try again later"
         else:
             self._open[uid] += 1
-            connection.take_at_most(QUESTION_BYTES_MAX)
+            connection.set_frame_limit(QUESTION_BYTES_MAX)
             return ""
-        self.tell(connection, "client.too_many", f"Process {connection.peer.pid}: {refusal}")
+        self.warn(connection, "client.too_many", f"Process {connection.peer.pid}: {refusal}")
         return refusal
 
-    def tell(self, connection: Connection, event: str, text: str) -> None:
+    def warn(self, connection: Connection, event: str, text: str) -> None:
         """Log a warning about a client, with a rate limit."""
         pid, uid = connection.peer.pid, connection.peer.uid
-        self._counted.tell(f"{event} {uid}", Note("warning", event, text, {"pid": pid, "uid": uid}), LINES_MAX)
+        self._counted.log(f"{event} {uid}", Note("warning", event, text, {"pid": pid, "uid": uid}), LINES_MAX)
 
-    def go(self, connection: Connection) -> None:
+    def release(self, connection: Connection) -> None:
         """Record that an admitted client has disconnected."""
         uid = connection.peer.uid
         self._open[uid] -= 1

@@ -9,7 +9,7 @@ import time
 
 LOCK_WAIT_S = 10.0
 """The time after which a lock is ignored, because any user who can read a file could lock it forever."""
-_LOOK_S = 0.005
+_POLL_S = 0.005
 _FLOCK = struct.Struct("hhqqi")
 
 
@@ -90,11 +90,11 @@ def read_whole(name: str | os.PathLike[str]) -> bytes:
 def _lock(descriptor: int, kind: int) -> None:
     """Lock a file until it is closed. An OFD lock works between threads and does not conflict with `flock FILE crm`."""
     whole = _FLOCK.pack(kind, os.SEEK_SET, 0, 0, 0)
-    for _ in range(int(LOCK_WAIT_S / _LOOK_S)):
+    for _ in range(int(LOCK_WAIT_S / _POLL_S)):
         try:
             fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, whole)
         except BlockingIOError:
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
         except OSError:
             return  # a file system without locks
         else:

@@ -14,7 +14,7 @@ STARTS = frozenset({"start", "migrate_from"})
 RELOADS = frozenset({"reload", "reload-agent"})
 """Actions that apply new parameters to a running resource if they succeed."""
 
-BEGINS = frozenset({"start", "promote", "migrate_from"})
+ACTIVATING = frozenset({"start", "promote", "migrate_from"})
 """Actions that may make the resource active on this node as soon as they begin."""
 
 ACTIVE_EXITS = frozenset(
@@ -68,7 +68,7 @@ def found_stopped(operation: Operation, exit_code: int, status: OperationStatus)
     return is_probe(operation) and may_be_active(exit_code, status) is False
 
 
-def says_active(exit_code: int, status: OperationStatus) -> bool:
+def reports_active(exit_code: int, status: OperationStatus) -> bool:
     """Return whether the agent completed and reported the resource as active."""
     return status is OperationStatus.DONE and exit_code in ACTIVE_EXITS
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from ipc.credentials import Credentials
-from ipc.output import rotation_waits
+from ipc.output import sighup_blocked
 from lrmd.agent_environment import EXIT_REASON_PREFIX
 from lrmd.agent_requests import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, AgentCommand
 from lrmd.classes.agent_class import Launch
@@ -131,7 +131,7 @@ class AgentProcesses:
             f"import sys; sys.path[:] = {sys.path!r}; from lrmd.agent_worker import main; main({theirs.fileno()})"
         )
         flags = ["-I"] if sys.flags.isolated else []
-        with rotation_waits(), read_only_python() as python:
+        with sighup_blocked(), read_only_python() as python:
             self._worker = subprocess.Popen(
                 [sys.executable, *flags, "-c", bootstrap],
                 executable=python,
@@ -184,7 +184,7 @@ class AgentProcesses:
         self._unsent.append((packet, [*theirs, os.dup(output), os.dup(errors)]))
         self._send()
 
-    def over(self, run_id: int, *, signalled: bool) -> None:
+    def release_run(self, run_id: int, *, signalled: bool) -> None:
         """Inform the worker that no more signals will be sent for this run. Only an unsignalled process is reused."""
         self._unsent.append((REQUEST.pack(SPOILT if signalled else FREE, run_id), []))
         self._send()

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from ipc.credentials import Credentials
-from ipc.permissions import Deed, may
+from ipc.permissions import Privilege, may
 from ipc.secret_files import MARK
 from ipc.unix import Connection
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, ProcessEnd
@@ -20,7 +20,7 @@ from lrmd.wire import encode
 
 TOOL_ACTIONS = frozenset({"meta-data", "validate-all"})
 """The agent actions that a tool may request."""
-FIRST_QUESTION = 1 << 61
+FIRST_QUERY_ID = 1 << 61
 """The first run id for tools' queries. Runs from here on are not recorded in the run directory."""
 OPEN_MAX = 16
 """The maximum number of concurrent agents per unprivileged user."""
@@ -41,14 +41,14 @@ class ToolRun:
 
 
 @dataclass(slots=True)
-class _Question:
+class _PendingQuery:
     connection: Connection
     request: int
     user: Credentials | None
     stop_clock: Callable[[], None]
 
 
-class ToolQuestions:
+class ToolQueries:
     """Tracks the agent runs that tools are waiting for.
 
     `begin` starts a run and its timeout, and returns a function that cancels the timeout. It may raise `OSError`. The
@@ -67,8 +67,8 @@ class ToolQuestions:
         self._begin = begin
         self._kill = kill
         self._may_change_user = may_change_user
-        self._next = FIRST_QUESTION
-        self._open: dict[int, _Question] = {}
+        self._next = FIRST_QUERY_ID
+        self._open: dict[int, _PendingQuery] = {}
 
     def list_agents(self, connection: Connection, message: ListAgents) -> None:
         """Reply with the installed agents."""
@@ -76,7 +76,7 @@ class ToolQuestions:
 
     def run(self, connection: Connection, message: RunOnce) -> str:
         """Run an agent action for a tool. Return the reason if the request is rejected, or else an empty string."""
-        user = None if may(connection.who, Deed.ORDER) else connection.peer
+        user = None if may(connection.who, Privilege.ORDER) else connection.peer
         if user is not None and not self._may_change_user:
             return (
                 "cannot run the agent as your user because the cluster daemons do not run as root. Run the "
@@ -91,7 +91,7 @@ class ToolQuestions:
                 _answer(connection, done)
                 return ""
             run = self._run_of(message, prepared, user)
-            self._open[run.run_id] = _Question(connection, message.request, user, self._begin(run))
+            self._open[run.run_id] = _PendingQuery(connection, message.request, user, self._begin(run))
         except AgentNotFound as error:
             _answer(connection, Ran(message.request, error.exit_code, error.status, "", str(error), 0))
         except OSError as error:
@@ -124,7 +124,7 @@ class ToolQuestions:
 
     def ended(self, end: ProcessEnd) -> None:
         """Send a finished agent's result to the tool that requested it."""
-        question = self._take(end.run_id)
+        question = self._pop(end.run_id)
         if question is None:
             return
         errors, exit_code, status = end.errors, end.exit_code, OperationStatus.DONE
@@ -139,25 +139,25 @@ class ToolQuestions:
 
     def lost(self, run_id: int, reason: str) -> None:
         """Report to the tool that the agent's result is unavailable."""
-        question = self._take(run_id)
+        question = self._pop(run_id)
         if question is not None:
             _answer(question.connection, _failed(question.request, reason))
 
     def overdue(self, run_id: int) -> None:
         """Kill an agent that exceeded the tool's timeout, and report the timeout."""
-        question = self._take(run_id)
+        question = self._pop(run_id)
         if question is not None:
             self._kill(run_id)
             reason = "the agent timed out"
             _answer(question.connection, _failed(question.request, reason, OperationStatus.TIMEOUT))
 
-    def gone(self, connection: Connection) -> None:
+    def disconnected(self, connection: Connection) -> None:
         """Kill the agents of a tool that has disconnected."""
         for run_id in [run_id for run_id, question in self._open.items() if question.connection is connection]:
-            self._take(run_id)
+            self._pop(run_id)
             self._kill(run_id)
 
-    def _take(self, run_id: int) -> _Question | None:
+    def _pop(self, run_id: int) -> _PendingQuery | None:
         question = self._open.pop(run_id, None)
         if question is not None:
             question.stop_clock()

@@ -27,25 +27,25 @@ _OCF_1_1 = (1, 1)
 _TRUE = frozenset({"1", "true", "yes", "on", "y"})
 
 
-class NoTraits(ValueError):
+class InvalidMetadata(ValueError):
     """An agent's output is not valid meta-data."""
 
 
-class Described(msgspec.Struct, frozen=True):
+class ParsedMetadata(msgspec.Struct, frozen=True):
     """An agent's parameter traits and the name of its reload action, which is empty if it has none."""
 
     traits: AgentTraits
     reload: str = ""
 
 
-def describe(metadata: str) -> Described:
-    """Parse an agent's meta-data, or raise `NoTraits`. Parameters are listed in reverse document order."""
+def describe(metadata: str) -> ParsedMetadata:
+    """Parse an agent's meta-data, or raise `InvalidMetadata`. Parameters are listed in reverse document order."""
     try:
         root = ElementTree.fromstring(metadata)
     except ElementTree.ParseError as error:
-        raise NoTraits(f"the meta-data is not XML: {error}") from error
+        raise InvalidMetadata(f"the meta-data is not XML: {error}") from error
     if root.tag != "resource-agent":
-        raise NoTraits(f"the meta-data has the root element {root.tag!r}; expected resource-agent")
+        raise InvalidMetadata(f"the meta-data has the root element {root.tag!r}; expected resource-agent")
     is_modern = _version(root.findtext("version") or "") >= _OCF_1_1
     actions = {action.get("name") for action in root.iter("action")}
     parameters = [each for each in reversed(list(root.iter("parameter"))) if each.get("name")]
@@ -58,7 +58,7 @@ def describe(metadata: str) -> Described:
     private = tuple(_name(each) for each in parameters if _is_set(each, "private"))
     if not private:
         private = tuple(_name(each) for each in parameters if _name(each) in _SECRETS_BY_CUSTOM)
-    return Described(AgentTraits(restart, private), reload)
+    return ParsedMetadata(AgentTraits(restart, private), reload)
 
 
 def _name(parameter: ElementTree.Element) -> str:

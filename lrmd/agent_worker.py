@@ -32,7 +32,7 @@ from typing import NoReturn
 
 import msgspec
 
-from ipc.ordinary import become_ordinary
+from ipc.ordinary import reset_priority
 from ipc.output import follow_rotation
 from lrmd import program_start, warm_process
 from lrmd.agent_requests import (
@@ -49,7 +49,7 @@ from lrmd.agent_requests import (
     AgentCommand,
 )
 
-PATIENCE_S = 0.01
+FORK_DELAY_S = 0.01
 """How long all warm processes may stay busy, with no new call dispatched, before another is forked.
 
 A fork takes about this long, and most calls finish sooner. The spare is forked before it is needed, so that no call
@@ -93,7 +93,7 @@ def main(descriptor: int) -> None:
     control = socket.socket(fileno=descriptor)
     # Agents and their daemons must not inherit the socket, because each side detects the other's death by EOF.
     control.set_inheritable(False)
-    become_ordinary()
+    reset_priority()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     os.chdir("/")
     os.umask(0o022)
@@ -102,7 +102,7 @@ def main(descriptor: int) -> None:
     worker = AgentWorker(control)
     with contextlib.suppress(ConnectionError):
         worker.serve()
-    worker.outlive()
+    worker.drain_agents()
 
 
 class AgentWorker:
@@ -142,19 +142,19 @@ class AgentWorker:
                 elif fd in self._children:
                     self._reap(fd)
             if self._free:
-                self._thin_out()
+                self._retire_idle()
             elif self._pause_ms() == 0:
-                if self._is_heard() or not self._channels:
+                if self._executor_is_caught_up() or not self._channels:
                     self._fork()
                 else:
                     self._moved_on = time.monotonic()
 
-    def outlive(self) -> None:
+    def drain_agents(self) -> None:
         """After the executor has exited, discard the remaining agents' output until they finish."""
         for call in self._waiting:
             _close_all([*call.for_agent, *call.outputs])
         for child in list(self._channels.values()):
-            self._let_go(child)
+            self._retire(child)
         poller = select.poll()
         for pidfd, child in self._children.items():
             for fd in (pidfd, *child.outputs):
@@ -165,7 +165,7 @@ class AgentWorker:
                     for ended in (fd, *self._children[fd].outputs):
                         with contextlib.suppress(KeyError):
                             poller.unregister(ended)
-                    self._bury(fd)
+                    self._collect_status(fd)
                     break  # descriptors that were polled may be closed now
                 if not os.read(fd, _READ_BYTES):
                     poller.unregister(fd)
@@ -183,7 +183,7 @@ class AgentWorker:
             if kind == FREE:
                 self._set_free(child)
             else:
-                self._let_go(child)
+                self._retire(child)
             return
         if len(descriptors) != DESCRIPTORS:  # The file descriptor limit was reached.
             _close_all(descriptors)
@@ -192,21 +192,21 @@ class AgentWorker:
         module, _, home = data[REQUEST.size :].decode().partition(":")
         call = _Call(run_id, descriptors[:FOR_AGENT], descriptors[FOR_AGENT:])
         if home:
-            self._call_at_home(call, module, home)
+            self._run_in_dedicated_process(call, module, home)
             return
         if _import(module):
             self._imports += 1
             for child in list(self._free):
-                self._let_go(child)
+                self._retire(child)
         if module or not self._start_program(call):
             self._waiting.append(call)
-            self._hand_out()
+            self._dispatch()
 
     def _start_program(self, call: _Call) -> bool:
         """Spawn an external agent directly. Return False if a forked Python process must execute it instead."""
         request, *standard, waits = call.for_agent
         wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
-        if not program_start.is_simple(wanted):
+        if not program_start.can_spawn_via_shell(wanted):
             return False
         try:
             pid = program_start.begin(wanted, standard, waits)
@@ -218,10 +218,10 @@ class AgentWorker:
         self._reply(BEGUN, call.run_id, pid, 0)
         return True
 
-    def _call_at_home(self, call: _Call, module: str, home: str) -> None:
+    def _run_in_dedicated_process(self, call: _Call, module: str, home: str) -> None:
         for output in call.outputs:
             os.fchmod(output, 0o666)  # A script of any user may reopen its output, as in `>/dev/stderr`.
-        if (child := self._at_home.pop(home, None)) is not None and self._give(child, call):
+        if (child := self._at_home.pop(home, None)) is not None and self._assign(child, call):
             return
         _import(module)
         try:
@@ -232,7 +232,7 @@ class AgentWorker:
         child.home = home
         with contextlib.suppress(OSError):  # The child does this too, but a group signal could arrive first.
             os.setpgid(child.pid, child.pid)
-        if not self._give(child, call):
+        if not self._assign(child, call):
             self._fail(call, OSError(errno.ESRCH, "the process has exited"))
 
     def _reply(self, kind: bytes, run_id: int, pid: int, detail: int) -> None:
@@ -251,22 +251,22 @@ class AgentWorker:
                 return 0
             if not self._imports and not self._waiting:
                 return None  # Many clusters use no built-in agents.
-            until = self._moved_on + PATIENCE_S
+            until = self._moved_on + FORK_DELAY_S
         elif len(self._free) > 1:
             until = self._free[0].free_since + IDLE_S
         else:
             return None
         return max(0, math.ceil((until - time.monotonic()) * 1000))
 
-    def _is_heard(self) -> bool:
+    def _executor_is_caught_up(self) -> bool:
         """Return whether the executor has read all replies. If it is the bottleneck, more processes would not help."""
         unread = fcntl.ioctl(self._control, termios.TIOCOUTQ, bytes(_INT.size))
         return _INT.unpack(unread) == (0,)
 
-    def _thin_out(self) -> None:
+    def _retire_idle(self) -> None:
         """Retire warm processes that have been idle for too long. The pool is a stack, so the oldest are first."""
         while len(self._free) > 1 and self._free[0].free_since + IDLE_S <= time.monotonic():
-            self._let_go(self._free[0])
+            self._retire(self._free[0])
 
     def _fork(self) -> None:
         try:
@@ -300,21 +300,21 @@ class AgentWorker:
     def _set_free(self, child: _Child) -> None:
         if child.home:
             if child.channel is None or self._at_home.setdefault(child.home, child) is not child:
-                self._let_go(child)
+                self._retire(child)
         elif child.imports < self._imports:
-            self._let_go(child)  # It lacks modules that newer processes have preloaded.
+            self._retire(child)  # It lacks modules that newer processes have preloaded.
         elif child.channel is not None:
             child.free_since = time.monotonic()
             self._free.append(child)
-            self._hand_out()
+            self._dispatch()
 
-    def _hand_out(self) -> None:
+    def _dispatch(self) -> None:
         """Assign waiting calls to idle processes."""
         while self._waiting and self._free:
-            if self._give(self._free.pop(), self._waiting[0]):
+            if self._assign(self._free.pop(), self._waiting[0]):
                 self._moved_on = time.monotonic()
 
-    def _give(self, child: _Child, call: _Call) -> bool:
+    def _assign(self, child: _Child, call: _Call) -> bool:
         """Send a call to a warm process. Return False if the process has exited or accepts no more calls."""
         assert child.channel is not None
         try:
@@ -338,7 +338,7 @@ class AgentWorker:
         except ConnectionError:
             word = b""
         if not word:
-            self._let_go(child)
+            self._retire(child)
             return
         run_id, child.run_id = child.run_id, 0
         _close_all(child.outputs)
@@ -346,7 +346,7 @@ class AgentWorker:
         self._done[run_id] = child
         self._reply(ENDED, run_id, child.pid, word[0] << 8)
 
-    def _let_go(self, child: _Child) -> None:
+    def _retire(self, child: _Child) -> None:
         """Remove a warm process from the pool. It exits after its current call."""
         if child.channel is not None:
             self._poller.unregister(child.channel)
@@ -370,13 +370,13 @@ class AgentWorker:
         if os.waitid(os.P_PIDFD, pidfd, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
             return
         child = self._children[pidfd]
-        self._let_go(child)
+        self._retire(child)
         self._poller.unregister(pidfd)
-        status = self._bury(pidfd)
+        status = self._collect_status(pidfd)
         if child.run_id:
             self._reply(ENDED, child.run_id, child.pid, status)
 
-    def _bury(self, pidfd: int) -> int:
+    def _collect_status(self, pidfd: int) -> int:
         """Wait for a child, close its descriptors and return its wait status."""
         child = self._children.pop(pidfd)
         _, status = os.waitpid(child.pid, 0)

@@ -19,8 +19,8 @@ from enum import Enum
 
 import msgspec
 
-from lrmd.actions import RELOADS, STARTS, STONITH, is_probe, may_be_active, says_active
-from lrmd.events import AsStarted, SavedResource
+from lrmd.actions import RELOADS, STARTS, STONITH, is_probe, may_be_active, reports_active
+from lrmd.events import SavedResource, StartParameters
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
 from lrmd.outcome import ExecutionOutcome
 
@@ -59,29 +59,35 @@ class ExecutionStep(Enum):
     """After a successful TRY, probe with the start parameters."""
 
 
-def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> AsStarted | None:
+def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> StartParameters | None:
     """Return the start parameters that an operation establishes, or None for a fence device."""
     if operation.agent.standard == STONITH:
         return None
     meta = {name: value for name, value in operation.meta.items() if name in _OF_THE_INSTANCE}
-    return AsStarted(operation.agent, operation.parameters, meta, operation.secrets_of, call_id, has_run)
+    return StartParameters(operation.agent, operation.parameters, meta, operation.secrets_of, call_id, has_run)
 
 
-def from_history(record: SavedResource) -> AsStarted | None:
+def from_history(record: SavedResource) -> StartParameters | None:
     """Reconstruct the start parameters from the history of a record that lacks them, if possible."""
-    newest = max((result for result in record.history if _tells(result)), key=lambda each: each.call_id, default=None)
+    newest = max(
+        (result for result in record.history if _shows_parameters(result)), key=lambda each: each.call_id, default=None
+    )
     if newest is None:
         return None
-    has_run = says_active(newest.exit_code, newest.status)
+    has_run = reports_active(newest.exit_code, newest.status)
     return begun_with(newest.operation, newest.call_id, has_run=has_run)
 
 
-def first_step(operation: Operation, started: AsStarted | None) -> ExecutionStep:
+def first_step(operation: Operation, started: StartParameters | None) -> ExecutionStep:
     """Return the first execution step of an operation."""
     if started is None:
         return ExecutionStep.ORDERED
     if operation.action == "stop":
-        return ExecutionStep.TRY if started.ordered_next and _is_another(operation, started) else ExecutionStep.STARTED
+        return (
+            ExecutionStep.TRY
+            if started.ordered_next and _has_other_parameters(operation, started)
+            else ExecutionStep.STARTED
+        )
     return (
         ExecutionStep.STARTED
         if operation.action in ("demote", "notify") or is_probe(operation)
@@ -90,7 +96,7 @@ def first_step(operation: Operation, started: AsStarted | None) -> ExecutionStep
 
 
 def next_step(
-    step: ExecutionStep, operation: Operation, started: AsStarted | None, outcome: ExecutionOutcome
+    step: ExecutionStep, operation: Operation, started: StartParameters | None, outcome: ExecutionOutcome
 ) -> ExecutionStep | None:
     """Return the step that follows a step with this outcome, or None if the operation is complete."""
     if started is None or not outcome.is_known:
@@ -108,7 +114,7 @@ def next_step(
             return None
 
 
-def given(operation: Operation, step: ExecutionStep, started: AsStarted | None) -> Operation:
+def operation_for_step(operation: Operation, step: ExecutionStep, started: StartParameters | None) -> Operation:
     """Return the operation with the agent and parameters to use in the given step."""
     if started is None or step in (ExecutionStep.ORDERED, ExecutionStep.TRY):
         return operation
@@ -128,18 +134,18 @@ def given(operation: Operation, step: ExecutionStep, started: AsStarted | None) 
     )
 
 
-def as_found(operation: Operation, started: AsStarted) -> Operation:
+def as_found(operation: Operation, started: StartParameters) -> Operation:
     """Return a probe or demote with the start parameters, so that its recorded digest reveals any later change.
 
     Parameters that the request lacks are omitted. They may have belonged only to the start operation, and must not
     trigger a restart.
     """
-    ran = given(operation, ExecutionStep.STARTED, started)
+    ran = operation_for_step(operation, ExecutionStep.STARTED, started)
     parameters = {name: value for name, value in ran.parameters.items() if name in operation.parameters}
     return msgspec.structs.replace(operation, agent=ran.agent, parameters=parameters)
 
 
-def changed(operation: Operation, started: AsStarted) -> tuple[str, ...]:
+def changed(operation: Operation, started: StartParameters) -> tuple[str, ...]:
     """Return the sorted names of the parameters that changed since the start, preceded by `agent` if that changed."""
     ordered = operation.parameters
     names = {*ordered, *started.parameters} - _OF_OPERATIONS
@@ -147,7 +153,7 @@ def changed(operation: Operation, started: AsStarted) -> tuple[str, ...]:
     return differing if operation.agent == started.agent else ("agent", *differing)
 
 
-def _is_another(operation: Operation, started: AsStarted) -> bool:
+def _has_other_parameters(operation: Operation, started: StartParameters) -> bool:
     """Return whether a request has different parameters.
 
     The request for a deleted resource has none and so does not.
@@ -164,11 +170,11 @@ def _may_run(outcome: ExecutionOutcome) -> bool:
     """
     if outcome.status is OperationStatus.TIMEOUT:
         return True
-    return says_active(outcome.exit_code, outcome.status)
+    return reports_active(outcome.exit_code, outcome.status)
 
 
-def _tells(result: Finished) -> bool:
+def _shows_parameters(result: Finished) -> bool:
     operation = result.operation
     if operation.action in STARTS:
         return True
-    return says_active(result.exit_code, result.status) and (operation.action in RELOADS or is_probe(operation))
+    return reports_active(result.exit_code, result.status) and (operation.action in RELOADS or is_probe(operation))

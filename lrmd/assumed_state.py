@@ -9,14 +9,14 @@ NO_STATUS = "the script has no status action, so it is assumed to be running and
 """The exit reason for scripts that cannot be monitored."""
 
 
-def as_known_here(
+def with_assumed_state(
     operation: Operation, standard: str, outcome: ExecutionOutcome, *, is_active: bool
 ) -> ExecutionOutcome:
     """Return the outcome, replacing an inconclusive monitor result with the executor's own record, `is_active`.
 
     `standard` is the class of the agent that ran.
     """
-    if not _is_untold(operation, standard, outcome):
+    if not _is_inconclusive(operation, standard, outcome):
         return outcome
     return outcome._replace(
         exit_code=OcfExit.OK if is_active else OcfExit.NOT_RUNNING,
@@ -26,7 +26,7 @@ def as_known_here(
     )
 
 
-def _is_untold(operation: Operation, standard: str, outcome: ExecutionOutcome) -> bool:
+def _is_inconclusive(operation: Operation, standard: str, outcome: ExecutionOutcome) -> bool:
     """Return whether a monitor gives no information about the resource's state.
 
     This applies to the probe of a fence device, which is not contacted, and to scripts without a status action.

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from typing import Protocol
 
 from ipc.note import Note
-from ipc.permissions import Deed, may, those_who_may
+from ipc.permissions import Privilege, describe_permitted_users, may
 from ipc.unix import Connection
 from ipc.unprivileged_clients import UnprivilegedClients
-from lrmd.agent_queries import TOOL_ACTIONS, ToolQuestions
+from lrmd.agent_queries import TOOL_ACTIONS, ToolQueries
 from lrmd.messages import ControllerToExecutor, ExecutorToController, Hello, ListAgents, Refused, RunOnce
 from lrmd.wire import MalformedExecutorMessage, decode_from_controller, encode
 
@@ -33,7 +33,7 @@ class ExecutorClients:
         self,
         on_message: Callable[[ControllerToExecutor], None],
         on_controller: ControllerChanged,
-        questions: ToolQuestions,
+        questions: ToolQueries,
         log: Callable[[Note], None],
     ) -> None:
         self._on_message = on_message
@@ -44,17 +44,17 @@ class ExecutorClients:
 
     async def serve(self, connection: Connection) -> None:
         """Serve one connection until it ends."""
-        if may(connection.who, Deed.ORDER):
-            await self._converse(connection)
-        elif refusal := self._visitors.come(connection):
+        if may(connection.who, Privilege.ORDER):
+            await self._read_messages(connection)
+        elif refusal := self._visitors.admit(connection):
             connection.send(encode(Refused(0, refusal)))
         else:
             try:
-                await self._converse(connection)
+                await self._read_messages(connection)
             finally:
-                self._visitors.go(connection)
+                self._visitors.release(connection)
 
-    async def _converse(self, connection: Connection) -> None:
+    async def _read_messages(self, connection: Connection) -> None:
         told = False
         try:
             while (payload := await connection.receive()) is not None:
@@ -62,11 +62,11 @@ class ExecutorClients:
                     message = decode_from_controller(payload)
                 except MalformedExecutorMessage:
                     break  # The client does not use this protocol. Nothing was changed.
-                refusal = self._said(connection, message)
+                refusal = self._dispatch(connection, message)
                 if refusal:
                     connection.send(encode(Refused(getattr(message, "request", 0), refusal)))
                     if not told:  # Log only once per connection.
-                        self._note(connection, message, refusal)
+                        self._log_rejection(connection, message, refusal)
                     told = True
         finally:
             self._gone(connection)
@@ -76,7 +76,7 @@ class ExecutorClients:
         if self._controller is not None:
             self._controller.send(encode(message))
 
-    def _said(self, connection: Connection, message: ControllerToExecutor) -> str:
+    def _dispatch(self, connection: Connection, message: ControllerToExecutor) -> str:
         """Route a message to its handler. Return the reason if it is rejected, or else an empty string."""
         if connection is self._controller:
             self._on_message(message)  # A repeated Hello returns the table and leaves operations running.
@@ -84,16 +84,17 @@ class ExecutorClients:
         match message:
             case Hello(client=name) if name != CONTROLLER:
                 return ""
-            case Hello() if may(connection.who, Deed.ORDER):
+            case Hello() if may(connection.who, Privilege.ORDER):
                 self._attach(connection, message)
                 return ""
-            case RunOnce(action=action) if action in TOOL_ACTIONS and may(connection.who, Deed.ASK_AGENTS):
+            case RunOnce(action=action) if action in TOOL_ACTIONS and may(connection.who, Privilege.ASK_AGENTS):
                 return self._questions.run(connection, message)
-            case ListAgents() if may(connection.who, Deed.ASK_AGENTS):
+            case ListAgents() if may(connection.who, Privilege.ASK_AGENTS):
                 self._questions.list_agents(connection, message)
                 return ""
         return (
-            f"only the controller may request operations, and only {those_who_may(Deed.ORDER)} may act as controller. "
+            "only the controller may request operations, and only "
+f"{describe_permitted_users(Privilege.ORDER)} may act as controller. "
             "Other clients may list agents and run meta-data and validate-all"
         )
 
@@ -104,13 +105,13 @@ class ExecutorClients:
         self._on_controller(connected=True)
         self._on_message(greeting)
 
-    def _note(self, connection: Connection, message: ControllerToExecutor, refusal: str) -> None:
+    def _log_rejection(self, connection: Connection, message: ControllerToExecutor, refusal: str) -> None:
         pid, uid, what = connection.peer.pid, connection.peer.uid, type(message).__name__
         text = f"Rejected a {what} request from process {pid} of user {uid}: {refusal}"
-        self._visitors.tell(connection, "client.refused", text)
+        self._visitors.warn(connection, "client.refused", text)
 
     def _gone(self, connection: Connection) -> None:
-        self._questions.gone(connection)
+        self._questions.disconnected(connection)
         if connection is self._controller:
             self._controller = None
             self._on_controller(connected=False)

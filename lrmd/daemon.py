@@ -28,13 +28,13 @@ from lrmd.actions import RELOADS, STONITH
 from lrmd.agent_environment import exit_reason
 from lrmd.agent_path import installed_commands, provide_commands
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, AgentProcesses, ProcessEnd, signal_group
-from lrmd.agent_queries import FIRST_QUESTION, ToolQuestions, ToolRun
+from lrmd.agent_queries import FIRST_QUERY_ID, ToolQueries, ToolRun
 from lrmd.agent_traits import NEED_TRAITS, RELOAD
 from lrmd.agents import AgentFinder
 from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.clients import ExecutorClients
-from lrmd.containers.hosted import TOOL_RUNS, HostedContainers, described_as
+from lrmd.containers.hosted import TOOL_RUNS, HostedContainers, metadata_key
 from lrmd.error_lines import error_lines, has_failed
 from lrmd.events import (
     AgentExited,
@@ -65,14 +65,14 @@ from lrmd.events import (
     ViewChanged,
 )
 from lrmd.executor import Executor
-from lrmd.kept_secrets import KeptSecrets
+from lrmd.kept_secrets import SavedSecrets
 from lrmd.logged_reason import logged_problems, logged_reason
 from lrmd.messages import AgentName, ControllerToExecutor, OcfExit, Operation, OperationStatus
 from lrmd.run_directory import RunDirectory
 from lrmd.running_agents import DEFAULT_TIMEOUT_MS
 from lrmd.service_log import log_command, read_log, whole_lines
 from lrmd.supervisor_link import SupervisorLink
-from lrmd.traits_cache import LIMIT_S, TraitsCache, is_own
+from lrmd.traits_cache import LIMIT_S, MetadataCache, is_metadata_run
 
 LOCK_ATTEMPTS = 5
 LOCK_INTERVAL_S = 0.05
@@ -96,15 +96,21 @@ class ExecutorDaemon:
         commands = provide_commands(directories.run / "commands", installed_commands())
         self._finder = AgentFinder(directories, commands, environ)
         self._finder.provide_state_directory()
-        self._secrets = KeptSecrets(self._finder, self._run)
-        self._questions = ToolQuestions(
+        self._secrets = SavedSecrets(self._finder, self._run)
+        self._questions = ToolQueries(
             self._finder, self._begin_question, self._end_question, may_change_user=os.geteuid() == 0
         )
-        self._clients = ExecutorClients(self._controller_said, self._controller_changed, self._questions, self._log)
-        self._supervisor = SupervisorLink(directories, self._supervisor_said, self._supervisor_changed)
-        self._traits = TraitsCache(self._ask_for_traits, self._no_traits)
+        self._clients = ExecutorClients(
+            self._on_controller_message, self._controller_changed, self._questions, self._log
+        )
+        self._supervisor = SupervisorLink(directories, self._on_supervisor_message, self._supervisor_changed)
+        self._traits = MetadataCache(self._ask_for_traits, self._no_traits)
         self._containers = HostedContainers(
-            directories, self._finder.base, self._processes, self._signal, lambda name: self._take(ContainerDied(name))
+            directories,
+            self._finder.base,
+            self._processes,
+            self._signal,
+            lambda name: self._handle(ContainerDied(name)),
         )
         self._behind: dict[int, list[Callable[[], None]]] = {}
         """Callbacks that deliver results from inside a container, keyed by the container monitor that they wait for."""
@@ -139,7 +145,7 @@ class ExecutorDaemon:
         for run_id, pid in alive.items():
             self._groups[run_id] = pid
         self._containers.resume(recovered.active_order)
-        self._take(recovered)
+        self._handle(recovered)
         for run_id, pid in alive.items():
             self._watch(run_id, pid, self._leftover_gone)
         server = await unix.serve(self._directories.lrmd_socket, self._clients.serve)
@@ -150,11 +156,11 @@ class ExecutorDaemon:
         finally:
             supervisor.cancel()
             server.close()
-            self._end_unnoted()
+            self._kill_unrecorded()
             self._processes.close()
 
     async def _stop_all(self) -> None:
-        self._take(StopEverything("the previous executor and its supervisor have died"))
+        self._handle(StopEverything("the previous executor and its supervisor have died"))
 
     def _reopen_logs(self) -> None:
         """Reopen the log file after log rotation."""
@@ -177,7 +183,7 @@ class ExecutorDaemon:
 
     # events
 
-    def _take(self, event: Event) -> None:
+    def _handle(self, event: Event) -> None:
         self._queue.append(event)
         if self._handling:
             return  # An effect raised this event. It is handled after the remaining effects.
@@ -189,42 +195,42 @@ class ExecutorDaemon:
         finally:
             self._handling = False
 
-    def _controller_said(self, message: ControllerToExecutor) -> None:
-        self._take(CrmdMessage(message))
+    def _on_controller_message(self, message: ControllerToExecutor) -> None:
+        self._handle(CrmdMessage(message))
 
     def _controller_changed(self, *, connected: bool) -> None:
-        self._take(CrmdConnected() if connected else CrmdGone())
+        self._handle(CrmdConnected() if connected else CrmdGone())
 
-    def _supervisor_said(self, message: SupervisorToChild) -> None:
+    def _on_supervisor_message(self, message: SupervisorToChild) -> None:
         match message:
             case ViewState():
-                self._take(ViewChanged(message))
+                self._handle(ViewChanged(message))
             case StopEverything():
-                self._take(message)
+                self._handle(message)
 
     def _supervisor_changed(self, *, connected: bool) -> None:
-        self._take(SupervisorConnected() if connected else SupervisorGone())
+        self._handle(SupervisorConnected() if connected else SupervisorGone())
 
     def _begun(self, run_id: int, pid: int) -> None:
         """Record the pid of a new agent process before it is allowed to run."""
         self._groups[run_id] = pid
-        if run_id < FIRST_QUESTION:
-            self._run.note_pid(run_id, pid)
+        if run_id < FIRST_QUERY_ID:
+            self._run.record_pid(run_id, pid)
         if (number := self._early_signals.pop(run_id, None)) is not None:
             signal_group(pid, number)
 
-    def _over(self, run_id: int) -> None:
+    def _release_run(self, run_id: int) -> None:
         """Discard a finished run's state, so that its process can no longer be signalled."""
         self._groups.pop(run_id, None)
         self._early_signals.pop(run_id, None)
-        self._processes.over(run_id, signalled=run_id in self._signalled)
+        self._processes.release_run(run_id, signalled=run_id in self._signalled)
         self._signalled.discard(run_id)
 
     def _agent_ended(self, end: ProcessEnd) -> None:
         """Handle the exit of an agent's main process."""
-        if end.run_id >= FIRST_QUESTION:
-            self._over(end.run_id)
-            if is_own(end.run_id):
+        if end.run_id >= FIRST_QUERY_ID:
+            self._release_run(end.run_id)
+            if is_metadata_run(end.run_id):
                 self._traits.ended(end.run_id, end.exit_code or end.signal, end.output)
             elif end.run_id in TOOL_RUNS:
                 self._containers.tool_ended(end)
@@ -253,11 +259,11 @@ class ExecutorDaemon:
         if operation.container and (warning := self._containers.seccomp_warning(operation.container)):
             self._log(warning)
         if operation.resource and (end.signal or has_failed(operation, exit_code)):
-            self._take_failure(event, operation)
+            self._handle_failure(event, operation)
         else:
-            self._take_result(event, operation)
+            self._handle_result(event, operation)
 
-    def _take_failure(self, event: AgentExited, operation: Operation) -> None:
+    def _handle_failure(self, event: AgentExited, operation: Operation) -> None:
         """Collect the error output of a failed operation, then pass the result to the core."""
         pid = self._groups.get(event.run_id, 0)
         sources = [whole_lines(text, OUTPUT_BYTES) for text in (event.output, event.errors)]
@@ -265,12 +271,12 @@ class ExecutorDaemon:
             sources.append(logged_problems(self._environ.get("HA_LOGFILE", ""), pid))
         command = log_command(operation, pid, self._environ)
         if not command:
-            self._take_result(event, operation, sources)
+            self._handle_result(event, operation, sources)
             return
-        give: Callable[[], None] = partial(self._take_result, event, operation, sources)
+        give: Callable[[], None] = partial(self._handle_result, event, operation, sources)
         was_killed = event.run_id in self._signalled
         if not was_killed:  # waiting must not turn the failure into a timeout
-            give = _at_the_latest(event, operation, give, percent=90)
+            give = _once_with_deadline(event, operation, give, percent=90)
 
         def log_read(task: asyncio.Task[str]) -> None:
             self._log_readers.discard(task)
@@ -289,13 +295,13 @@ class ExecutorDaemon:
         """
         if self._containers.watch(operation.container):
             return False
-        self._take(ContainerDied(operation.container))  # Repeat, as the last monitor may have begun just before.
+        self._handle(ContainerDied(operation.container))  # Repeat, as the last monitor may have begun just before.
         runs = (each for each in self._noted.values() if each.operation.resource == operation.container)
         monitor = next((each.run_id for each in runs if each.operation.interval_ms), None)
         if monitor is None:
             return False
         self._groups.pop(event.run_id, None)
-        self._behind.setdefault(monitor, []).append(_at_the_latest(event, operation, lambda: self._take(event)))
+        self._behind.setdefault(monitor, []).append(_once_with_deadline(event, operation, lambda: self._handle(event)))
         return True
 
     def _logged_reason(self, end: ProcessEnd, operation: Operation, exit_code: int) -> str:
@@ -304,33 +310,33 @@ class ExecutorDaemon:
             self._environ.get("HA_LOGFILE", ""), pid, operation, exit_code, too_late=end.run_id in self._signalled
         )
 
-    def _take_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
+    def _handle_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
         """Pass a result to the core, after a short wait for the agent's meta-data if the history needs it.
 
         `sources` is the unmasked error output. The meta-data names the parameters to mask.
         """
-        agent = described_as(operation)
+        agent = metadata_key(operation)
 
         def take() -> None:
             traits = self._traits.traits(agent)
             lines = error_lines(sources, operation, traits) if sources else ()
             recorded = traits if _needs_traits(operation) else None
-            self._take(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
+            self._handle(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
 
         if not _needs_traits(operation):
             take()
-        elif not self._traits.when_learned(agent, give := _at_the_latest(event, operation, take)):
+        elif not self._traits.when_fetched(agent, give := _once_with_deadline(event, operation, take)):
             give()
 
     def _agent_lost(self, run_id: int, pid: int, reason: str) -> None:
         """Handle an agent whose exit status is unavailable. The core is informed once the process has exited."""
-        if is_own(run_id):
+        if is_metadata_run(run_id):
             self._traits.lost(run_id, reason)
             return
         if run_id in TOOL_RUNS:
             self._containers.tool_lost(run_id, reason)
             return
-        if run_id >= FIRST_QUESTION:
+        if run_id >= FIRST_QUERY_ID:
             self._questions.lost(run_id, reason)
             return
         code = OcfExit.UNKNOWN if pid else OcfExit.GENERIC
@@ -341,7 +347,7 @@ class ExecutorDaemon:
         if pid:
             self._watch(run_id, pid, event)
         else:
-            self._take(event(run_id))
+            self._handle(event(run_id))
 
     def _leftover_gone(self, run_id: int) -> Event:
         return LeftoverGone(run_id, int(time.time()))
@@ -352,17 +358,17 @@ class ExecutorDaemon:
         try:
             descriptor = os.pidfd_open(pid)
         except ProcessLookupError:
-            loop.call_soon(lambda: self._take(event(run_id)))
+            loop.call_soon(lambda: self._handle(event(run_id)))
             return
         if not self._run.is_leader_alive(run_id, pid):
             os.close(descriptor)  # The pid was reused by another process.
-            loop.call_soon(lambda: self._take(event(run_id)))
+            loop.call_soon(lambda: self._handle(event(run_id)))
             return
 
         def gone() -> None:
             loop.remove_reader(descriptor)
             os.close(descriptor)
-            self._take(event(run_id))
+            self._handle(event(run_id))
 
         loop.add_reader(descriptor, gone)
 
@@ -374,12 +380,12 @@ class ExecutorDaemon:
                 self._spawn(effect)
             case NoteOperation():
                 self._noted[effect.run_id] = effect
-                self._run.note(effect)
+                self._run.record_operation(effect)
             case ClearNote():
                 if (note := self._noted.pop(effect.run_id, None)) is not None:
                     self._secrets.ended(note)
-                self._over(effect.run_id)
-                self._run.clear_note(effect.run_id)
+                self._release_run(effect.run_id)
+                self._run.clear_operation(effect.run_id)
                 for give in self._behind.pop(effect.run_id, ()):
                     give()
             case SignalGroup():
@@ -400,12 +406,12 @@ class ExecutorDaemon:
                 self._run.save_head(effect.head)
             case SaveOrder():
                 self._run.save_order(effect.active_order)
-                self._containers.keep(effect.active_order)
+                self._containers.set_active(effect.active_order)
             case FindAgents():
                 names = self._finder.find(effect.standard, effect.provider)
-                self._take(AgentsFound(effect.request, names))
+                self._handle(AgentsFound(effect.request, names))
             case ToSupervisor():
-                self._tell_supervisor(effect.message)
+                self._send_to_supervisor(effect.message)
             case RebootNode():
                 self._reboot(effect.reason)
             case Note():
@@ -421,18 +427,18 @@ class ExecutorDaemon:
 
     def _spawn(self, effect: SpawnAgent) -> None:
         operation = effect.operation
-        if _begins_learning(operation):
-            self._learn(operation)
+        if _fetches_metadata(operation):
+            self._fetch_metadata(operation)
         # The name of the reload action comes from the agent's meta-data.
         is_reload = operation.agent.standard == "ocf" and operation.action in RELOADS
-        if not (is_reload and self._traits.when_learned(described_as(operation), lambda: self._launch(effect))):
+        if not (is_reload and self._traits.when_fetched(metadata_key(operation), lambda: self._launch(effect))):
             self._launch(effect)
 
     def _launch(self, effect: SpawnAgent) -> None:
         now = int(time.time())
         operation = effect.operation
         if operation.agent.standard == "ocf" and operation.action in RELOADS:
-            action = self._traits.reload_action(described_as(operation)) or RELOAD
+            action = self._traits.reload_action(metadata_key(operation)) or RELOAD
             operation = msgspec.structs.replace(operation, action=action)
         try:
             operation = self._secrets.fill(self._noted[effect.run_id], operation, effect.secrets_since)
@@ -441,21 +447,21 @@ class ExecutorDaemon:
                 answer = AgentExited(
                     effect.run_id, prepared.exit_code, output=prepared.output, started_at=now, ended_at=now
                 )
-                self._take(answer)
+                self._handle(answer)
                 return
             self._processes.spawn(effect.run_id, prepared, _output_bytes(operation))
         except AgentNotFound as error:
-            self._take(AgentNotRun(effect.run_id, error.exit_code, error.status, str(error), now))
+            self._handle(AgentNotRun(effect.run_id, error.exit_code, error.status, str(error), now))
         except OSError as error:
             reason = f"the agent could not be started: {error.strerror}"
-            self._take(AgentNotRun(effect.run_id, OcfExit.GENERIC, OperationStatus.ERROR, reason, now))
+            self._handle(AgentNotRun(effect.run_id, OcfExit.GENERIC, OperationStatus.ERROR, reason, now))
 
     def _prepare(self, operation: Operation) -> Launch | ImmediateResult:
         return self._containers.launch(operation) if operation.container else self._finder.prepare(operation)
 
-    def _learn(self, operation: Operation) -> None:
+    def _fetch_metadata(self, operation: Operation) -> None:
         """Start reading the agent's meta-data in parallel with its operation, unless it is cached."""
-        agent, container = described_as(operation), operation.container
+        agent, container = metadata_key(operation), operation.container
         if container and operation.action == "start":
             self._traits.forget(agent)  # The container's image may have changed.
         try:
@@ -464,7 +470,7 @@ class ExecutorDaemon:
         except AgentNotFound:
             return  # The operation's own result reports this.
         assert isinstance(launch, Launch), f"meta-data of {agent} needs a process"
-        if run_id := self._traits.learn(agent, launch):
+        if run_id := self._traits.fetch(agent, launch):
             asyncio.get_running_loop().call_later(LIMIT_S, self._traits_overdue, run_id)
 
     def _ask_for_traits(self, run_id: int, launch: Launch) -> None:
@@ -472,7 +478,7 @@ class ExecutorDaemon:
 
     def _traits_overdue(self, run_id: int) -> None:
         """Kill a meta-data action that is still running at its timeout."""
-        if self._traits.is_asked(run_id):
+        if self._traits.is_pending(run_id):
             self._signal(SignalGroup(run_id, signal.SIGKILL))
             self._traits.lost(run_id, f"the meta-data action timed out after {LIMIT_S:g} s")
 
@@ -484,10 +490,10 @@ class ExecutorDaemon:
     def _end_question(self, run_id: int) -> None:
         self._signal(SignalGroup(run_id, signal.SIGKILL))
 
-    def _end_unnoted(self) -> None:
+    def _kill_unrecorded(self) -> None:
         """Kill the runs that have no record in the run directory, because the next executor could not find them."""
         for run_id, pid in self._groups.items():
-            if run_id >= FIRST_QUESTION:
+            if run_id >= FIRST_QUERY_ID:
                 signal_group(pid, signal.SIGKILL)
 
     def _no_traits(self, agent: AgentName, reason: str) -> None:
@@ -513,13 +519,13 @@ class ExecutorDaemon:
             self._set_timer(effect)  # the loop's clock rounds down
             return
         self._timers.pop(effect.name, None)
-        self._take(TimerFired(effect.name))
+        self._handle(TimerFired(effect.name))
 
     def _cancel_timer(self, name: str) -> None:
         if (timer := self._timers.pop(name, None)) is not None:
             timer.cancel()
 
-    def _tell_supervisor(self, state: ExecutorState) -> None:
+    def _send_to_supervisor(self, state: ExecutorState) -> None:
         self._supervisor.send(state)
 
     def _reboot(self, reason: str) -> None:
@@ -544,7 +550,7 @@ class ExecutorDaemon:
             os.write(2, line.encode(errors="replace"))
 
 
-def _at_the_latest(
+def _once_with_deadline(
     event: AgentExited, operation: Operation, then: Callable[[], None], percent: int = 50
 ) -> Callable[[], None]:
     """Return a function that calls `then` once. It also fires when `percent` of the operation's timeout has passed."""
@@ -579,7 +585,7 @@ def _needs_traits(operation: Operation) -> bool:
     return bool(operation.resource and operation.agent.standard in WITH_PARAMETERS and operation.action in NEED_TRAITS)
 
 
-def _begins_learning(operation: Operation) -> bool:
+def _fetches_metadata(operation: Operation) -> bool:
     """Return whether to read meta-data alongside this operation. Probes of fence devices must start no process."""
     is_device = operation.agent.standard == STONITH
     return _needs_traits(operation) and not operation.interval_ms and (not is_device or operation.action == "start")

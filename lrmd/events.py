@@ -42,7 +42,7 @@ class SavedJob(msgspec.Struct, frozen=True):
     stamp: OrderStamp | None
 
 
-class AsStarted(msgspec.Struct, frozen=True):
+class StartParameters(msgspec.Struct, frozen=True):
     """The agent and parameters with which a resource was started, regardless of later configuration changes."""
 
     agent: AgentName
@@ -74,7 +74,7 @@ class SavedResource(msgspec.Struct, frozen=True):
     recurring: tuple[SavedRecurring, ...]
     pending: tuple[SavedJob, ...]
     """Queued or running, in order."""
-    started: AsStarted | None = None
+    started: StartParameters | None = None
     """None if the resource is stopped, and in records from release 0.1.0."""
     container: str = ""
 

@@ -18,7 +18,7 @@ from ipc.supervision import ExecutorState, StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 from lrmd import as_started, assumed_state, results
-from lrmd.actions import BEGINS, CHANGES_STATE, found_stopped, is_probe
+from lrmd.actions import ACTIVATING, CHANGES_STATE, found_stopped, is_probe
 from lrmd.as_started import ExecutionStep
 from lrmd.events import (
     AgentExited,
@@ -64,19 +64,19 @@ from lrmd.messages import (
     RunOnce,
 )
 from lrmd.one_off_runs import OnceRuns
-from lrmd.operation_queue import Turns, is_delay_timer
-from lrmd.order_checks import OrderGate, Refusal
+from lrmd.operation_queue import OperationQueues, is_delay_timer
+from lrmd.order_checks import Refusal, RequestGate
 from lrmd.outcome import ExecutionOutcome
-from lrmd.recurring_operations import Timetable, is_recurring_timer
+from lrmd.recurring_operations import RecurringSchedule, is_recurring_timer
 from lrmd.registry import Registry
-from lrmd.resource import Forgetting, JobKind, QueuedOperation, Recurring, ResourceQueue
+from lrmd.resource import HistoryDeletion, JobKind, QueuedOperation, Recurring, ResourceQueue
 from lrmd.running_agents import ProcessRun, ProcessRuns, is_run_timer
 from lrmd.self_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.settings import ExecutorSettings
 
 _GRACE_TIMER = "self-stop"
 _LEASE_TIMER = "lease"
-_DOUBT_TIMER = "doubt:"
+_SELF_PROBE_TIMER = "doubt:"
 
 
 class Executor:
@@ -84,13 +84,13 @@ class Executor:
 
     def __init__(self, settings: ExecutorSettings | None = None) -> None:
         self._settings = settings or ExecutorSettings()
-        self._gate = OrderGate()
+        self._gate = RequestGate()
         self._out: list[Effect] = []
         self._registry = Registry(self._out)
         self._runs = ProcessRuns(self._settings.kill_grace_ms, self._settings.stuck_ms)
         self._once = OnceRuns(self._runs)
-        self._turns = Turns(self._out, self._registry, self._runs, self._settings.max_parallel)
-        self._timetable = Timetable(self._out, self._registry, self._turns, self._report)
+        self._turns = OperationQueues(self._out, self._registry, self._runs, self._settings.max_parallel)
+        self._timetable = RecurringSchedule(self._out, self._registry, self._turns, self._report)
         self._leftovers: set[int] = set()
         """The run ids inherited from the previous executor. The set is never iterated, so its order is irrelevant."""
         self._self_stop = SelfStop()
@@ -154,9 +154,9 @@ class Executor:
                 self._leftover_gone(event.run_id)
             case _:
                 assert_never(event)
-        self._begin_what_can()
+        self._start_ready_jobs()
         self._continue_self_stop()
-        self._tell_supervisor()
+        self._update_supervisor()
         effects = list(self._out)
         self._out.clear()
         return effects
@@ -186,7 +186,7 @@ class Executor:
 
     def _greet(self, hello: Hello) -> None:
         if hello.generation > self._registry.generation:
-            self._begin_life(hello.generation)
+            self._begin_incarnation(hello.generation)
         self._report(self._registry.table(self._gate.newest))
         for result in self._registry.unacknowledged():
             self._report(results.without_request(result))
@@ -200,7 +200,7 @@ class Executor:
             text = f"Rejected a request from {message.stamp.dc or 'the local controller'}: {refusal.reason}"
             self._note("warning", event, text, dc=message.stamp.dc)
             return False
-        if self._self_stop.mode is Mode.NORMAL and self._gate.pass_through(message.stamp):
+        if self._self_stop.mode is Mode.NORMAL and self._gate.record_accepted(message.stamp):
             self._registry.save_head(self._gate.newest)
         return True
 
@@ -252,7 +252,7 @@ class Executor:
             self._report(Forgotten(message.request, message.resource))
             return
         self._timetable.end_all(resource)
-        self._turns.add(resource, Forgetting(message.request, message.for_good))
+        self._turns.add(resource, HistoryDeletion(message.request, message.for_good))
 
     def _disown_requests(self) -> None:
         """Clear the request numbers of unfinished work, because they are valid only on the old connection."""
@@ -262,23 +262,23 @@ class Executor:
 
     # Running operations
 
-    def _begin_what_can(self) -> None:
+    def _start_ready_jobs(self) -> None:
         while (turn := self._turns.next(self._now)) is not None:
             resource, job = turn
-            if isinstance(job, Forgetting):
+            if isinstance(job, HistoryDeletion):
                 self._drop_history(resource, job)
                 continue
-            if job.operation.action in BEGINS:
-                self._registry.begins(resource, job.operation, job.call_id)
+            if job.operation.action in ACTIVATING:
+                self._registry.record_activation(resource, job.operation, job.call_id)
             self._turns.run(resource, job, as_started.first_step(job.operation, resource.started), self._now)
 
-    def _drop_history(self, resource: ResourceQueue, forgetting: Forgetting) -> None:
+    def _drop_history(self, resource: ResourceQueue, forgetting: HistoryDeletion) -> None:
         if forgetting.with_container:
             self._registry.ended_with_container(resource)
             return
         self._registry.forget(resource, orderer_gone=not forgetting.request, for_good=forgetting.for_good)
-        if self._registry.is_doubtful(resource):
-            self._look_later(resource.name)
+        if self._registry.needs_probe(resource):
+            self._schedule_self_probe(resource.name)
         if forgetting.request:
             self._report(Forgotten(forgetting.request, resource.name))
 
@@ -294,19 +294,19 @@ class Executor:
             resource, job = owner
             standard = (job.agent or job.operation.agent).standard
             is_active = self._registry.is_active(resource.name)
-            outcome = assumed_state.as_known_here(job.operation, standard, outcome, is_active=is_active)
+            outcome = assumed_state.with_assumed_state(job.operation, standard, outcome, is_active=is_active)
             if not job.reported:
                 step = as_started.next_step(job.step, job.operation, resource.started, outcome)
                 if step is not None:
                     # Clear this step's record first, so that a new executor never finds two.
                     self._out += effects
-                    self._go_on(resource, job, step, outcome)
+                    self._run_next_step(resource, job, step, outcome)
                     return
                 self._job_ended(resource, job, job.so_far if job.so_far and outcome.is_known else outcome)
         # Clear the operation's record only after saving its result, so that a crash cannot lose both.
         self._out += effects
 
-    def _go_on(
+    def _run_next_step(
         self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, outcome: ExecutionOutcome
     ) -> None:
         """Run the next step of a multi-step operation, keeping the findings of any earlier probe step."""
@@ -320,7 +320,7 @@ class Executor:
             self._recurring_ended(resource, job, job.recurring, outcome)
             return
         if not outcome.is_known:
-            self._settle(resource, job, outcome.reason, unknown=True)
+            self._report_without_result(resource, job, outcome.reason, unknown=True)
             return
         self._registry.track(resource, job, outcome)
         tells_with_what = is_probe(job.operation) or job.operation.action == "demote"
@@ -340,7 +340,7 @@ class Executor:
         """Discard the state of the resources in a stopped container, even if their own stops failed."""
         for inner in self._registry.inside(container):
             self._timetable.end_all(inner)
-            self._turns.add(inner, Forgetting(0, with_container=True))
+            self._turns.add(inner, HistoryDeletion(0, with_container=True))
             if inner.name in self._self_stop.failed:
                 self._self_stop.failed.remove(inner.name)
 
@@ -395,32 +395,32 @@ class Executor:
             self._timetable.timer(name, self._now)
         elif is_delay_timer(name):
             self._turns.timer(name)
-        elif name.startswith(_DOUBT_TIMER):
-            self._look(name.removeprefix(_DOUBT_TIMER))
+        elif name.startswith(_SELF_PROBE_TIMER):
+            self._self_probe(name.removeprefix(_SELF_PROBE_TIMER))
         elif name == _LEASE_TIMER:
             self._stop_everything("the node's lease has expired, and pacekeeper-remoted does not respond")
         elif name == _GRACE_TIMER and self._self_stop.mode is Mode.GRACE:
             self._stop_everything(f"{self._self_stop.reason}, and the controller did not stop everything in time")
 
-    def _look_later(self, *names: str) -> None:
+    def _schedule_self_probe(self, *names: str) -> None:
         """Schedule the executor's own probe of resources whose state is unknown.
 
         The scheduler probes configured resources promptly, but would never probe one that was removed from the
         configuration.
         """
         at = Milliseconds(self._now + self._settings.doubt_ms)
-        self._out += [SetTimer(_DOUBT_TIMER + name, at) for name in names]
+        self._out += [SetTimer(_SELF_PROBE_TIMER + name, at) for name in names]
 
-    def _look(self, name: str) -> None:
+    def _self_probe(self, name: str) -> None:
         resource = self._registry.get(name)
-        if resource is None or not self._registry.is_doubtful(resource) or self._self_stop.mode is not Mode.NORMAL:
+        if resource is None or not self._registry.needs_probe(resource) or self._self_stop.mode is not Mode.NORMAL:
             return
         if not self._attached or resource.busy:
-            self._look_later(name)
+            self._schedule_self_probe(name)
             return
-        self._order(resource, "self_probe", probe_of(resource, self._settings.self_stop_timeout_ms))
+        self._queue_own_operation(resource, "self_probe", probe_of(resource, self._settings.self_stop_timeout_ms))
 
-    def _order(self, resource: ResourceQueue, kind: JobKind, operation: Operation) -> None:
+    def _queue_own_operation(self, resource: ResourceQueue, kind: JobKind, operation: Operation) -> None:
         """Queue an operation that the executor initiates itself."""
         call_id = self._registry.new_call_id(self._gate.newest)
         self._turns.add(resource, QueuedOperation(kind, call_id, operation, None, 0, self._now))
@@ -452,13 +452,15 @@ class Executor:
                 pending[saved.call_id] = saved
                 if saved.call_id not in noted:
                     job = QueuedOperation("leftover", saved.call_id, saved.operation, saved.stamp, 0, self._now)
-                    self._settle(resource, job, "the executor died before the operation started", unknown=True)
+                    self._report_without_result(
+                        resource, job, "the executor died before the operation started", unknown=True
+                    )
         for leftover in event.leftovers:
             self._adopt(leftover, pending.get(leftover.call_id))
         for resource in self._registry.all():
             for recurring in resource.recurring.values():
                 self._timetable.resume(resource, recurring, self._now)
-        self._look_later(*self._registry.doubtful())
+        self._schedule_self_probe(*self._registry.needing_probe())
 
     def _adopt(self, leftover: UnfinishedOperation, saved: SavedJob | None) -> None:
         """Wait for an operation that the previous executor started, or report it as lost if it has already exited."""
@@ -492,19 +494,23 @@ class Executor:
             if job.reported:
                 pass
             elif job.operation.interval_ms == 0:
-                self._settle(resource, job, "the executor died while the operation was running", unknown=True)
+                self._report_without_result(
+                    resource, job, "the executor died while the operation was running", unknown=True
+                )
             elif job.recurring is not None and not job.recurring.cancelled:
                 self._timetable.execute(resource, job.recurring, self._now)
             elif job.recurring is not None:
                 self._answer_cancel(job.recurring)
         self._out += effects
 
-    def _settle(self, resource: ResourceQueue, job: QueuedOperation, reason: str, *, unknown: bool) -> None:
+    def _report_without_result(
+        self, resource: ResourceQueue, job: QueuedOperation, reason: str, *, unknown: bool
+    ) -> None:
         """Report an operation that has no result. With `unknown`, the resource needs a probe to determine its state."""
         result = results.lost(job, reason, self._wall)
         if unknown:
             self._registry.lost(resource, job.operation)
-            self._look_later(resource.name)
+            self._schedule_self_probe(resource.name)
         resource.await_acknowledgement(result)
         self._registry.save(resource)
         self._report(result)
@@ -519,12 +525,12 @@ class Executor:
             at = self._stop_at = Milliseconds(state.stop_at)
             self._out.append(SetTimer(_LEASE_TIMER, at) if at else CancelTimer(_LEASE_TIMER))
         if state.generation and state.generation != self._registry.generation:
-            self._begin_life(state.generation)
+            self._begin_incarnation(state.generation)
 
-    def _begin_life(self, generation: int) -> None:
+    def _begin_incarnation(self, generation: int) -> None:
         if self._registry.generation:
             self._registry.new_generation()
-            self._look_later(*self._registry.doubtful())
+            self._schedule_self_probe(*self._registry.needing_probe())
         self._registry.generation = generation
         self._registry.save_head(self._gate.newest)
 
@@ -557,7 +563,9 @@ class Executor:
             while resource.queue:
                 job = resource.queue.popleft()
                 if isinstance(job, QueuedOperation):
-                    self._settle(resource, job, f"the operation was not started: {reason}", unknown=False)
+                    self._report_without_result(
+                        resource, job, f"the operation was not started: {reason}", unknown=False
+                    )
                 elif job.request:
                     self._report(
                         Forgotten(job.request, resource.name, f"the operation history was not cleared: {reason}")
@@ -571,22 +579,22 @@ class Executor:
         resource = self._registry.get(name) if name is not None else None
         if resource is not None:
             if not resource.busy:
-                self._order(resource, "self_stop", stop_of(resource, self._settings.self_stop_timeout_ms))
+                self._queue_own_operation(resource, "self_stop", stop_of(resource, self._settings.self_stop_timeout_ms))
                 self._registry.save(resource)
-                self._begin_what_can()
-        elif not self._exiting and not len(self._once) and self._turns.are_over:
+                self._start_ready_jobs()
+        elif not self._exiting and not len(self._once) and self._turns.are_drained:
             self._exiting = True
             self._leave_running()
             left = ", ".join(self._self_stop.failed)
             reason = f"{self._self_stop.reason}; not stopped: {left}" if left else self._self_stop.reason
-            self._tell_supervisor()
+            self._update_supervisor()
             self._out.append(EndExecutor(1 if left else 0, reason))
 
     def _leave_running(self) -> None:
         """Mark the resources that are left running as unknown, so that they are probed under the next executor."""
         left = [name for name in self._registry.active if name in self._self_stop.leave]
         for name in left:
-            self._registry.doubt(name)
+            self._registry.mark_unknown(name)
         if left:
             text = f"Unmanaged resources are left running: {', '.join(left)}"
             self._note("notice", "self-stop.left", text, resources=", ".join(left))
@@ -604,7 +612,7 @@ class Executor:
 
     # Helpers
 
-    def _tell_supervisor(self) -> None:
+    def _update_supervisor(self) -> None:
         idle = self._registry.is_idle(self._self_stop.leave)
         settled = not self._leftovers and self._self_stop.mode is Mode.NORMAL
         state = ExecutorState(empty=idle and not self._leftovers, settled=settled)

@@ -10,16 +10,16 @@ from ipc.secret_files import MARK
 from lrmd.agents import AgentFinder
 from lrmd.events import NoteOperation, SavedResource
 from lrmd.messages import Operation
-from lrmd.run_directory import KeptValues, RunDirectory
+from lrmd.run_directory import RunDirectory, SecretValues
 
 
-class KeptSecrets:
-    """The secret values of active resources, identified by the call that used them (`AsStarted.call_id`)."""
+class SavedSecrets:
+    """The secret values of active resources, identified by the call that used them (`StartParameters.call_id`)."""
 
     def __init__(self, finder: AgentFinder, directory: RunDirectory) -> None:
         self._finder = finder
         self._directory = directory
-        self._kept: dict[str, KeptValues] = {}
+        self._kept: dict[str, SecretValues] = {}
         """The values saved in the run directory, keyed by resource."""
         self._wanted: dict[str, int] = {}
         """Maps each resource to the id of the call whose values it runs with."""
@@ -72,5 +72,5 @@ class KeptSecrets:
         call_id = self._wanted.get(resource, 0)
         values = self._given.get(call_id)
         if values is not None:
-            self._kept[resource] = KeptValues(resource, call_id, values)
+            self._kept[resource] = SecretValues(resource, call_id, values)
             self._directory.save_values(self._kept[resource])

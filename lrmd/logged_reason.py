@@ -8,7 +8,7 @@ from ipc.secret_files import MARK
 from lrmd.messages import OcfExit, Operation
 from lrmd.outcome import printable
 
-_LOOKED_AT = 256 * 1024
+_TAIL_BYTES = 256 * 1024
 _LENGTH_MAX = 200
 _STAMP = re.compile(
     r"\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d[.,]?\d*(?: [A-Z]{3,4})?\]?\s*(?:\[\w+\]\s*)?(?:\d+#\d+:\s*)?"
@@ -40,7 +40,7 @@ def logged_problems(log: str, pid: int) -> str:
 
 def _messages(log: str, pid: int, levels: bytes) -> list[bytes]:
     # The form of the agents' shell library: `TYPE(RESOURCE)[PID]: ERROR: TEXT`.
-    return re.findall(rb"\)\[%d\]:\s+(?:%s): (.*)" % (pid, levels), _end_of(log))
+    return re.findall(rb"\)\[%d\]:\s+(?:%s): (.*)" % (pid, levels), _read_tail(log))
 
 
 def _last_error(log: str, pid: int) -> str:
@@ -52,7 +52,7 @@ def _last_error(log: str, pid: int) -> str:
     return next((part for part in said if part), "")[:_LENGTH_MAX]
 
 
-def _end_of(log: str) -> bytes:
+def _read_tail(log: str) -> bytes:
     """Return the end of a log file. Pipes and devices are skipped, as reading could block or consume their data."""
     try:
         descriptor = os.open(log, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC)
@@ -62,7 +62,7 @@ def _end_of(log: str) -> bytes:
         kept = os.fstat(descriptor)
         if not stat.S_ISREG(kept.st_mode):
             return b""
-        return os.pread(descriptor, _LOOKED_AT, max(0, kept.st_size - _LOOKED_AT))
+        return os.pread(descriptor, _TAIL_BYTES, max(0, kept.st_size - _TAIL_BYTES))
     except OSError:
         return b""
     finally:

@@ -10,13 +10,13 @@ from lrmd.as_started import ExecutionStep
 from lrmd.events import Effect
 from lrmd.messages import Operation
 from lrmd.registry import Registry
-from lrmd.resource import Forgetting, QueuedOperation, ResourceQueue
+from lrmd.resource import HistoryDeletion, QueuedOperation, ResourceQueue
 from lrmd.running_agents import ProcessRuns
 
 _TIMER = "delay:"
 
 
-class Turns:
+class OperationQueues:
     """Dispatches jobs from the per-resource queues, and tracks which run belongs to which resource.
 
     Safety: two agents never work on the same resource. A job is dispatched only if its resource is idle, and counts as
@@ -35,7 +35,7 @@ class Turns:
         self._owners: dict[int, ResourceQueue] = {}
         """Maps each run id to its resource."""
 
-    def add(self, resource: ResourceQueue, job: QueuedOperation | Forgetting) -> None:
+    def add(self, resource: ResourceQueue, job: QueuedOperation | HistoryDeletion) -> None:
         """Append a job to a resource's queue."""
         if isinstance(job, QueuedOperation) and resource.container and not job.operation.container:
             # A controller that stops a resource without a history does not know its container.
@@ -44,13 +44,13 @@ class Turns:
         if resource.running is None and len(resource.queue) == 1:
             self._startable[resource.name] = resource
 
-    def next(self, now: Milliseconds) -> tuple[ResourceQueue, QueuedOperation | Forgetting] | None:
+    def next(self, now: Milliseconds) -> tuple[ResourceQueue, QueuedOperation | HistoryDeletion] | None:
         """Dequeue the next job that can start, or return None. The caller must start it immediately."""
         while self._startable:
             resource = next(iter(self._startable.values()))
             if resource.running is None and resource.queue:
                 job = resource.queue[0]
-                if isinstance(job, Forgetting):
+                if isinstance(job, HistoryDeletion):
                     return resource, resource.queue.popleft()
                 if job.ready_at > now:
                     self._out.append(SetTimer(_TIMER + resource.name, job.ready_at))
@@ -74,7 +74,7 @@ class Turns:
     def run(self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, now: Milliseconds) -> None:
         """Start the agent for one step of a job. All steps share the job's timeout."""
         started = resource.started if step in (ExecutionStep.STARTED, ExecutionStep.LOOK) else None
-        operation = as_started.given(job.operation, step, resource.started)
+        operation = as_started.operation_for_step(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
             self._note_changes(job.operation, as_started.changed(job.operation, started))
         job.step, job.agent = step, operation.agent
@@ -105,7 +105,7 @@ class Turns:
         return owner
 
     @property
-    def are_over(self) -> bool:
+    def are_drained(self) -> bool:
         """Whether no agent is running, apart from those that survived SIGKILL."""
         return all(resource.is_stuck for resource in self._owners.values())
 

@@ -16,7 +16,7 @@ class Refusal(NamedTuple):
     reason: str
 
 
-class OrderGate:
+class RequestGate:
     """Accepts only requests whose stamp is at least as new as the newest one seen.
 
     Safety: two DCs can coexist only with different (view, round) pairs, because each member accepts one DC per pair. A
@@ -42,7 +42,7 @@ class OrderGate:
             )
         return self._compared_to_newest(stamp)
 
-    def pass_through(self, stamp: OrderStamp) -> bool:
+    def record_accepted(self, stamp: OrderStamp) -> bool:
         """Record the stamp of an accepted request, and return whether it is newer than all before."""
         if stamp.view == LOCAL_VIEW or (self.newest is not None and _key(stamp) <= _key(self.newest)):
             return False

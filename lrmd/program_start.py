@@ -19,7 +19,7 @@ _WAIT = f'read -r pacekeeper_gate <&{_GATE} || exit 1; exec "$@" {_GATE}<&-'
 _LINE_BYTES = 256
 
 
-def is_simple(wanted: AgentCommand) -> bool:
+def can_spawn_via_shell(wanted: AgentCommand) -> bool:
     """Return whether a shell can execute the command without changing its behaviour.
 
     A shell drops variables with unusual names, and uses its own exit codes for programs that it cannot execute.

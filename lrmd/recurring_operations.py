@@ -6,7 +6,7 @@ from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 from lrmd.events import Effect
 from lrmd.messages import Finished, OcfExit, OperationStatus
-from lrmd.operation_queue import Turns
+from lrmd.operation_queue import OperationQueues
 from lrmd.registry import Registry
 from lrmd.resource import QueuedOperation, Recurring, ResourceQueue
 from lrmd.results import without_result
@@ -14,14 +14,16 @@ from lrmd.results import without_result
 _TIMER = "recurring:"
 
 
-class Timetable:
+class RecurringSchedule:
     """Manages the timers of recurring operations. Each has exactly one, from `add` or `resume` until `end`.
 
     At most one run per operation is queued or in flight, so an agent that is slower than its interval cannot fill the
     queue.
     """
 
-    def __init__(self, out: list[Effect], registry: Registry, turns: Turns, report: Callable[[Finished], None]) -> None:
+    def __init__(
+        self, out: list[Effect], registry: Registry, turns: OperationQueues, report: Callable[[Finished], None]
+    ) -> None:
         """`out` is the executor's list of effects, and `report` sends a result to the controller."""
         self._report = report
         self._out = out
@@ -39,7 +41,7 @@ class Timetable:
 
     def resume(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
         """Resume a recurring operation at its next due time after a restart. Missed runs are skipped."""
-        following = next_on_grid(recurring.anchor, recurring.operation.interval_ms, now)
+        following = next_due_time(recurring.anchor, recurring.operation.interval_ms, now)
         self._out.append(SetTimer(_timer(resource, recurring), following))
         if recurring.last_status is OperationStatus.PENDING:
             # The DC is still waiting for the first result.
@@ -48,7 +50,7 @@ class Timetable:
     def execute(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
         """Queue an execution, unless the last one still waits or runs, and set the timer for the next."""
         due = Milliseconds(max(recurring.anchor, now))
-        following = next_on_grid(recurring.anchor, recurring.operation.interval_ms, due)
+        following = next_due_time(recurring.anchor, recurring.operation.interval_ms, due)
         self._out.append(SetTimer(_timer(resource, recurring), following))
         if not resource.is_pending(recurring):
             operation = recurring.operation
@@ -85,7 +87,7 @@ def is_recurring_timer(name: str) -> bool:
     return name.startswith(_TIMER)
 
 
-def next_on_grid(anchor: Milliseconds, interval_ms: int, now: Milliseconds) -> Milliseconds:
+def next_due_time(anchor: Milliseconds, interval_ms: int, now: Milliseconds) -> Milliseconds:
     """Return the first time after `now` that is a whole number of intervals from `anchor`.
 
     A run that outlasts its interval causes due times to be skipped, never shifted.

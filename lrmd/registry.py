@@ -3,7 +3,7 @@
 import msgspec
 
 from ipc.note import Note
-from lrmd.actions import RELOADS, STARTS, STONITH, announces_migration, is_probe, may_be_active, says_active
+from lrmd.actions import RELOADS, STARTS, STONITH, announces_migration, is_probe, may_be_active, reports_active
 from lrmd.as_started import ExecutionStep, begun_with, from_history
 from lrmd.events import (
     DropResource,
@@ -48,7 +48,7 @@ class Registry:
         resource = self._resources.get(operation.resource)
         if resource is None:
             resource = self._resources[operation.resource] = ResourceQueue(operation.resource, operation.agent)
-        resource.learn(operation)
+        resource.update_definition(operation)
         self._nested = self._nested or bool(resource.container)
         return resource
 
@@ -71,7 +71,7 @@ class Registry:
         resource = self._resources.get(name)
         return resource is not None and resource.agent.standard == STONITH
 
-    def doubt(self, name: str) -> None:
+    def mark_unknown(self, name: str) -> None:
         """Mark a resource's state as unknown until it is probed."""
         resource = self._resources.get(name)
         if resource is not None:
@@ -94,7 +94,7 @@ class Registry:
         self.active.append(name)
         self._out.append(SaveOrder(tuple(self.active)))
 
-    def begins(self, resource: ResourceQueue, operation: Operation, call_id: int) -> None:
+    def record_activation(self, resource: ResourceQueue, operation: Operation, call_id: int) -> None:
         """Mark a resource as active and save its parameters, before an operation that may start it."""
         self.mark_active(resource.name, again=operation.action == "start")
         if operation.action in STARTS or resource.started is None:
@@ -104,7 +104,7 @@ class Registry:
     def track(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         """Update the start order and the saved start parameters from an operation's result."""
         operation = job.operation
-        good = says_active(outcome.exit_code, outcome.status)
+        good = reports_active(outcome.exit_code, outcome.status)
         if operation.action == "stop":
             if outcome.status is OperationStatus.DONE and outcome.exit_code == OcfExit.OK:
                 self._mark_inactive(resource)
@@ -176,11 +176,11 @@ class Registry:
                 self._save_or_drop(resource)
                 return
 
-    def is_doubtful(self, resource: ResourceQueue) -> bool:
+    def needs_probe(self, resource: ResourceQueue) -> bool:
         """Return whether a resource may be active but its state is unknown."""
         return resource.unknown and resource.name in self.active
 
-    def doubtful(self) -> list[str]:
+    def needing_probe(self) -> list[str]:
         """Return the names of the resources that may be active but whose state is unknown."""
         return [name for name in self.active if name in self._resources and self._resources[name].unknown]
 
@@ -249,7 +249,7 @@ class Registry:
         self._out.append(SaveHead(SavedHead(self._next_call_id, newest, self.generation)))
 
     def _save_or_drop(self, resource: ResourceQueue) -> None:
-        if resource.is_over():
+        if resource.is_empty():
             del self._resources[resource.name]
             self._out.append(DropResource(resource.name))
         else:

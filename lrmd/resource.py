@@ -9,7 +9,7 @@ import msgspec
 from ipc.units import Milliseconds
 from lrmd.actions import CHANGES_STATE, expected_exit, is_expected
 from lrmd.as_started import ExecutionStep
-from lrmd.events import AsStarted, SavedJob, SavedRecurring, SavedResource
+from lrmd.events import SavedJob, SavedRecurring, SavedResource, StartParameters
 from lrmd.messages import (
     AgentName,
     Cancel,
@@ -81,7 +81,7 @@ class QueuedOperation:
 
 
 @dataclass(slots=True)
-class Forgetting:
+class HistoryDeletion:
     """A queued request to delete a resource's history."""
 
     request: int
@@ -100,11 +100,11 @@ class ResourceQueue:
     meta: dict[str, str] = field(default_factory=dict)
     stop_timeout_ms: int = 0
     unknown: bool = False
-    started: AsStarted | None = None
+    started: StartParameters | None = None
     """The start parameters, kept while the resource may be active."""
     container: str = ""
     """The container resource in which this resource runs. Empty on the host."""
-    queue: deque[QueuedOperation | Forgetting] = field(default_factory=deque)
+    queue: deque[QueuedOperation | HistoryDeletion] = field(default_factory=deque)
     running: QueuedOperation | None = None
     recurring: dict[RecurringKey, Recurring] = field(default_factory=dict)
     history: dict[tuple[str, int, bool], Finished] = field(default_factory=dict)
@@ -129,7 +129,7 @@ class ResourceQueue:
         """Whether the running agent was reported as failed but could not be killed."""
         return self.running is not None and self.running.reported
 
-    def learn(self, operation: Operation) -> None:
+    def update_definition(self, operation: Operation) -> None:
         """Remember an operation's agent and parameters, for a self-stop that has no start parameters."""
         self.agent = operation.agent
         self.parameters = operation.parameters
@@ -191,7 +191,7 @@ class ResourceQueue:
         kept = [job for job in self.queue if not (isinstance(job, QueuedOperation) and job.recurring is recurring)]
         self.queue = deque(kept)
 
-    def is_over(self) -> bool:
+    def is_empty(self) -> bool:
         """Return whether the resource has no state left, so that its record can be deleted."""
         return not (self.busy or self.recurring or self.history or self.unacknowledged or self.unknown or self.started)
 

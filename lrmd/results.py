@@ -2,7 +2,7 @@
 
 import msgspec
 
-from ipc.complaint import complaint
+from ipc.complaint import fence_agent_error
 from ipc.note import Note
 from ipc.secret_files import MARK
 from ipc.units import Milliseconds
@@ -14,8 +14,8 @@ from lrmd.resource import QueuedOperation
 from lrmd.running_agents import ProcessRun
 
 _NO_FAILURES = (OcfExit.OK, OcfExit.NOT_RUNNING, OcfExit.RUNNING_PROMOTED)
-_SAID_LINES = 5
-_SAID_LENGTH = 1000
+_LOGGED_LINES = 5
+_LOGGED_LENGTH = 1000
 _REASON_LENGTH = 200
 
 
@@ -42,14 +42,14 @@ def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOu
         # The reason is visible to every reader of the CIB, and an agent could print a secret.
         if not reason and exit_code not in _NO_FAILURES and MARK not in run.operation.parameters.values():
             is_device = run.operation.agent.standard == "stonith"
-            reason = printable(complaint(event.errors))[:_REASON_LENGTH] if is_device else ""
-            reason = reason or _last_words(event)
+            reason = printable(fence_agent_error(event.errors))[:_REASON_LENGTH] if is_device else ""
+            reason = reason or _last_output_line(event)
     return ExecutionOutcome(
         exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits, error_lines=event.error_lines
     )
 
 
-def _last_words(event: AgentExited) -> str:
+def _last_output_line(event: AgentExited) -> str:
     """Return an agent's last line of output as a fallback exit reason. Services often print the cause there."""
     for text in (event.errors, event.output):
         lines = [line.strip() for line in text.splitlines() if line.strip() and not line.startswith("+")]
@@ -131,9 +131,9 @@ def warning(result: Finished, agent: AgentName) -> Note | None:
         return None
     if result.answered(*_NO_FAILURES):
         return None
-    said = " | ".join(printable(line).strip() for line in result.output.splitlines()[-_SAID_LINES:] if line.strip())
+    said = " | ".join(printable(line).strip() for line in result.output.splitlines()[-_LOGGED_LINES:] if line.strip())
     text = f"{name}: {result.operation.action} failed (exit code {result.exit_code}). Output of {agent}: {said}"
-    return Note("warning", "operation.failed", text[:_SAID_LENGTH], {"resource": name})
+    return Note("warning", "operation.failed", text[:_LOGGED_LENGTH], {"resource": name})
 
 
 def without_request(result: Finished) -> Finished:

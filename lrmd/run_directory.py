@@ -28,7 +28,7 @@ from lrmd.messages import Operation
 T = TypeVar("T")
 
 
-class OperationNote(msgspec.Struct, frozen=True):
+class InFlightRecord(msgspec.Struct, frozen=True):
     """The record of an operation in flight, which is saved before its agent runs."""
 
     run_id: int
@@ -42,7 +42,7 @@ class OperationNote(msgspec.Struct, frozen=True):
     """The process's start time in clock ticks since boot, used to detect pid reuse."""
 
 
-class KeptValues(msgspec.Struct, frozen=True):
+class SecretValues(msgspec.Struct, frozen=True):
     """The values of a resource's stashed secrets at the time of its start."""
 
     resource: str
@@ -57,7 +57,7 @@ class RunDirectory:
         self._root = directories.run / "lrmd"
         self._state = directories.state / "lrmd"
         self._on_problem = on_problem
-        self._notes: dict[int, OperationNote] = {}
+        self._notes: dict[int, InFlightRecord] = {}
 
     def load(self) -> tuple[Recovered, dict[int, int]]:
         """Return the previous executor's state, and the pids of its surviving agents by run id."""
@@ -70,7 +70,7 @@ class RunDirectory:
         with contextlib.suppress(OSError):
             (self._root / SELF_STOP_FINISHED).unlink()
         records = self._read_all("resource-", SavedResource)
-        notes = self._read_all("run-", OperationNote)
+        notes = self._read_all("run-", InFlightRecord)
         self._notes = {note.run_id: note for note in notes}
         leftovers = [_leftover(note) for note in sorted(notes, key=lambda note: note.run_id)]
         order = self._read(self._root / "order", tuple[str, ...])
@@ -95,11 +95,11 @@ class RunDirectory:
         """Remove a resource's record."""
         self._resource_path(resource).unlink(missing_ok=True)
 
-    def load_values(self) -> list[KeptValues]:
+    def load_values(self) -> list[SecretValues]:
         """Return the saved secret values of all active resources."""
-        return self._read_all("values-", KeptValues)
+        return self._read_all("values-", SecretValues)
 
-    def save_values(self, kept: KeptValues) -> None:
+    def save_values(self, kept: SecretValues) -> None:
         """Save the secret values of one resource."""
         self._replace(self._values_path(kept.resource), msgspec.msgpack.encode(kept))
 
@@ -116,24 +116,24 @@ class RunDirectory:
         self._replace(self._root / "order", msgspec.msgpack.encode(order))
         self._replace(self._state / "start-order", "".join(f"{name}\n" for name in order).encode())
 
-    def note(self, effect: NoteOperation) -> None:
+    def record_operation(self, effect: NoteOperation) -> None:
         """Record that an operation is starting.
 
         A recurring run needs no recovery until it has a process, so its record is written only with the pid.
         """
-        note = OperationNote(effect.run_id, effect.call_id, effect.operation, effect.started)
+        note = InFlightRecord(effect.run_id, effect.call_id, effect.operation, effect.started)
         if effect.operation.interval_ms:
             self._notes[note.run_id] = note
         else:
             self._write_note(note)
 
-    def note_pid(self, run_id: int, pid: int) -> None:
+    def record_pid(self, run_id: int, pid: int) -> None:
         """Add the agent's pid to its record, before the agent is allowed to run."""
         note = self._notes.get(run_id)
         if note is not None:
             self._write_note(msgspec.structs.replace(note, pid=pid, start_time=process_start_time(pid) or 0))
 
-    def clear_note(self, run_id: int) -> None:
+    def clear_operation(self, run_id: int) -> None:
         """Delete the record of a finished operation."""
         self._notes.pop(run_id, None)
         with contextlib.suppress(FileNotFoundError):
@@ -144,7 +144,7 @@ class RunDirectory:
         note = self._notes.get(run_id)
         return note is not None and note.pid == pid and process_start_time(pid) == note.start_time
 
-    def _write_note(self, note: OperationNote) -> None:
+    def _write_note(self, note: InFlightRecord) -> None:
         self._notes[note.run_id] = note
         self._replace(self._note_path(note.run_id), msgspec.msgpack.encode(note))
 
@@ -211,7 +211,7 @@ def process_start_time(pid: int) -> int | None:
     return None if fields[0] in (b"Z", b"X") else int(fields[19])
 
 
-def _leftover(note: OperationNote) -> UnfinishedOperation:
+def _leftover(note: InFlightRecord) -> UnfinishedOperation:
     alive = note.pid > 0 and process_start_time(note.pid) == note.start_time
     return UnfinishedOperation(note.run_id, note.call_id, note.operation, note.pid, Milliseconds(note.started), alive)
 

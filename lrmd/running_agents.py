@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum
 
-from ipc.patience import Patience
+from ipc.patience import PauseAwareTimeout
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 from lrmd.events import ClearNote, Effect, NoteOperation, SignalGroup, SpawnAgent
@@ -37,7 +37,7 @@ class ProcessRun:
 
     run_id: int
     operation: Operation
-    patience: Patience | None = None
+    patience: PauseAwareTimeout | None = None
     """A timeout that excludes pauses of the machine. None if the run has a fixed deadline."""
     phase: KillPhase = KillPhase.RUNNING
 
@@ -93,7 +93,7 @@ class ProcessRuns:
         nodes rely on it not acting later.
         """
         limit_ms = operation.timeout_ms or DEFAULT_TIMEOUT_MS
-        patience = Patience(_name(run_id), limit_ms, since) if operation.resource else None
+        patience = PauseAwareTimeout(_name(run_id), limit_ms, since) if operation.resource else None
         self._runs[run_id] = ProcessRun(run_id, operation, patience)
         return patience.step(now) if patience else SetTimer(_name(run_id), Milliseconds(max(now, since + limit_ms)))
 

@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from lrmd.agent_traits import Described, NoTraits, describe
+from lrmd.agent_traits import InvalidMetadata, ParsedMetadata, describe
 from lrmd.classes.agent_class import Launch
 from lrmd.messages import AgentName, AgentTraits
 
@@ -22,13 +22,13 @@ Identity = tuple[str, str, int, int]
 """Identifies one version of an agent by module, path, modification time and size."""
 
 
-def is_own(run_id: int) -> bool:
+def is_metadata_run(run_id: int) -> bool:
     """Return whether a run id belongs to a meta-data fetch."""
     return run_id >= FIRST_RUN_ID
 
 
 @dataclass(slots=True)
-class _Asked:
+class _PendingFetch:
     """A meta-data fetch in flight."""
 
     run_id: int
@@ -37,36 +37,36 @@ class _Asked:
     waiting: list[Waiting] = field(default_factory=list)
 
 
-class TraitsCache:
+class MetadataCache:
     """The cache of agent meta-data. `spawn` starts a fetch, and the caller reports its end with `ended` or `lost`."""
 
     def __init__(self, spawn: Callable[[int, Launch], None], failed: Callable[[AgentName, str], None]) -> None:
         self._spawn = spawn
         self._failed = failed
-        self._known: dict[AgentName, tuple[Identity, Described]] = {}
-        self._asked: dict[AgentName, _Asked] = {}
+        self._known: dict[AgentName, tuple[Identity, ParsedMetadata]] = {}
+        self._asked: dict[AgentName, _PendingFetch] = {}
         self._next = FIRST_RUN_ID
         self._told: dict[AgentName, str] = {}
         """The last error of each agent whose fetch failed, so that it is logged only once."""
 
-    def learn(self, agent: AgentName, launch: Launch) -> int:
+    def fetch(self, agent: AgentName, launch: Launch) -> int:
         """Fetch an agent's meta-data with `launch`, unless it is cached or in flight. Return the new run id, or 0."""
         identity = _identity(launch)
         known = self._known.get(agent)
         if identity is None or agent in self._asked or (known is not None and known[0] == identity):
             return 0
-        asked = _Asked(self._next, agent, identity)
+        asked = _PendingFetch(self._next, agent, identity)
         self._next += 1
         self._asked[agent] = asked
         try:
             self._spawn(asked.run_id, launch)
         except OSError as error:
             del self._asked[agent]
-            self._tell(agent, f"the meta-data action could not be started: {error.strerror}")
+            self._warn_once(agent, f"the meta-data action could not be started: {error.strerror}")
             return 0
         return asked.run_id
 
-    def when_learned(self, agent: AgentName, then: Waiting) -> bool:
+    def when_fetched(self, agent: AgentName, then: Waiting) -> bool:
         """Call `then` when the agent's pending fetch ends. Return False, without calling it, if there is no need to
         wait.
 
@@ -93,44 +93,44 @@ class TraitsCache:
         self._known.pop(agent, None)
         self._told.pop(agent, None)
 
-    def is_asked(self, run_id: int) -> bool:
+    def is_pending(self, run_id: int) -> bool:
         """Return whether a meta-data fetch is still in flight."""
-        return self._of(run_id) is not None
+        return self._find_pending(run_id) is not None
 
     def ended(self, run_id: int, exit_code: int, output: str) -> None:
         """Cache the result of a finished fetch, and call the waiting callbacks."""
-        asked = self._of(run_id)
+        asked = self._find_pending(run_id)
         if asked is None:
             return
         try:
             if exit_code:
-                raise NoTraits(f"the meta-data action exited with {exit_code}")
+                raise InvalidMetadata(f"the meta-data action exited with {exit_code}")
             self._known[asked.agent] = (asked.identity, describe(output))
             self._told.pop(asked.agent, None)
-        except NoTraits as error:
+        except InvalidMetadata as error:
             self._forget(asked, str(error))
         self._done(asked)
 
     def lost(self, run_id: int, reason: str) -> None:
         """Handle a fetch that could not run or timed out."""
-        asked = self._of(run_id)
+        asked = self._find_pending(run_id)
         if asked is not None:
             self._forget(asked, reason)
             self._done(asked)
 
-    def _of(self, run_id: int) -> _Asked | None:
+    def _find_pending(self, run_id: int) -> _PendingFetch | None:
         return next((asked for asked in self._asked.values() if asked.run_id == run_id), None)
 
-    def _forget(self, asked: _Asked, reason: str) -> None:
+    def _forget(self, asked: _PendingFetch, reason: str) -> None:
         self._known.pop(asked.agent, None)
-        self._tell(asked.agent, reason)
+        self._warn_once(asked.agent, reason)
 
-    def _tell(self, agent: AgentName, reason: str) -> None:
+    def _warn_once(self, agent: AgentName, reason: str) -> None:
         if self._told.get(agent) != reason:
             self._told[agent] = reason
             self._failed(agent, reason)
 
-    def _done(self, asked: _Asked) -> None:
+    def _done(self, asked: _PendingFetch) -> None:
         del self._asked[asked.agent]
         for then in asked.waiting:
             then()

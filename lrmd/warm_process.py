@@ -54,7 +54,7 @@ def serve(worker: socket.socket) -> NoReturn:
         close_all_but(worker.fileno())
         os.environ.clear()
         gc.enable()  # Objects from before the fork are frozen.
-        untouched = _traces()
+        untouched = _process_state()
         for _ in range(CALLS):
             restore_signals()
             _, descriptors = receive(worker, 1)
@@ -63,7 +63,7 @@ def serve(worker: socket.socket) -> NoReturn:
             command = pass_gate(descriptors)
             code = _perform(command)
             # Dropped privileges cannot be regained, so the cluster's next operation would run as that user.
-            if not _let_go_of_outputs() or command.rights is not None or _traces() != untouched:
+            if not _detach_outputs() or command.rights is not None or _process_state() != untouched:
                 break
             worker.send(bytes((code & 0xFF,)))
     except OSError:
@@ -155,7 +155,7 @@ def _complain(text: str) -> None:
         os.write(2, f"{text}\n".encode(errors="replace"))
 
 
-def _let_go_of_outputs() -> bool:
+def _detach_outputs() -> bool:
     """Flush the call's output and redirect the standard streams to /dev/null. Return whether the flush succeeded."""
     try:
         sys.stdout.flush()
@@ -169,7 +169,7 @@ def _let_go_of_outputs() -> bool:
     return True
 
 
-def _traces() -> tuple[object, ...]:
+def _process_state() -> tuple[object, ...]:
     """Return a snapshot of the process state that one call could leak to the next."""
     try:
         has_child = os.waitpid(-1, os.WNOHANG) is not None

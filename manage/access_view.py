@@ -35,7 +35,7 @@ def show_access(document: Document, subject: Subject, request: Request, form: st
     return "\n".join(lines) + "\n"
 
 
-def _word(rights: Rights) -> str:
+def _access_level(rights: Rights) -> str:
     return _WRITABLE if rights.write else _READABLE if rights.read else _DENIED
 
 
@@ -55,16 +55,16 @@ class _View:
 
     def _declarations(self, element: Element, inherited: Rights) -> str:
         """Return the declarations of all namespaces that are used in an element."""
-        used = set(self._words(element, inherited, ""))
+        used = set(self._access_levels(element, inherited, ""))
         return "".join(f' xmlns:{_PREFIX}{word}="{_NAMESPACE}{word}"' for word in _LABELS if word in used)
 
-    def _words(self, element: Element, inherited: Rights, around: str) -> Iterator[str]:
+    def _access_levels(self, element: Element, inherited: Rights, around: str) -> Iterator[str]:
         rights = self._access.rights(element, inherited)
-        word = _word(rights)
+        word = _access_level(rights)
         if word != around:
             yield word
         for child in element.iterchildren("*") if self._children else ():
-            yield from self._words(child, rights, word)
+            yield from self._access_levels(child, rights, word)
 
     def _element(self, element: Element, inherited: Rights, around: str, depth: int, declared: str) -> Iterator[str]:
         pad = "  " * depth
@@ -72,7 +72,7 @@ class _View:
             yield pad + serialise(element).decode()
             return
         rights = self._access.rights(element, inherited)
-        word = _word(rights)
+        word = _access_level(rights)
         opening, name, before, after = _start_tag(element), name_of(element), "", ""
         if self._form == "color":
             before, after = _COLOURS[word], _PLAIN

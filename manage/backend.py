@@ -99,7 +99,7 @@ class FileBackend(Backend):
             return data
         document = _document(data, self._path)
         access = lists.access_for(document, subject)
-        return data if access is None else _told(lambda: access.readable(document)).to_bytes()
+        return data if access is None else _convert_errors(lambda: access.readable(document)).to_bytes()
 
     def content(self) -> bytes:
         """Return the file's decompressed content without applying ACLs. Raises BackendError."""
@@ -117,7 +117,9 @@ class FileBackend(Backend):
         document = known[1].copy() if known is not None and known[0] == data else _document(data, self._path)
         subject, version = _subject(self._user), document.version
         # Do not record an author or time. Only changes made by the cluster carry those.
-        results = _told(lambda: operations.perform(document, requests, validator=schema.validate, subject=subject))
+        results = _convert_errors(
+            lambda: operations.perform(document, requests, validator=schema.validate, subject=subject)
+        )
         if operations.seal(document, 0, version, with_digest=False) is not None:
             data = document.to_bytes()
             self.write(data)
@@ -131,7 +133,7 @@ class FileBackend(Backend):
     def _query(self, requests: Sequence[Request]) -> tuple[bytes, ...]:
         """Answer queries without loading the code for writes, because agents and scripts query often."""
         document = _document(self.read(), self._path)
-        return _told(lambda: tuple(queries.query(document, request) for request in requests))
+        return _convert_errors(lambda: tuple(queries.query(document, request) for request in requests))
 
     def write(self, data: bytes) -> None:
         """Replace the file's content. Raises BackendError."""
@@ -166,7 +168,7 @@ class LiveBackend(Backend):
         `timeout_s` limits the wait for each reply; 0 selects the default. The callback receives warnings.
         """
         self._user = user
-        self._tell = tell
+        self._warn = tell
         self._client = client
         self._timeout_s = timeout_s
 
@@ -190,7 +192,7 @@ class LiveBackend(Backend):
         """Send the requests to the cluster. The local replica answers a single query. Raises BackendError."""
         try:
             if [request.op for request in requests] == ["query"]:
-                return (self._ask(requests[0]),)
+                return (self._query(requests[0]),)
             applied = self.client().apply(requests, force=force)
         except ClientError as error:
             raise BackendError(error.rc, error.text, error.details) from error
@@ -207,7 +209,7 @@ class LiveBackend(Backend):
                 raise BackendError(error.rc, error.text, error.details) from error
             why = "the controller is older than this tool" if error.rc == exit_codes.PROTOCOL else error.text
             tried = super().try_writes(writes)
-            self._tell(f"ACLs and quorum were not checked: {why}")
+            self._warn(f"ACLs and quorum were not checked: {why}")
         if writes[-1].force:
             self._warn_of_minority(tried.kept_on)
         return tried
@@ -215,7 +217,7 @@ class LiveBackend(Backend):
     def _warn_of_minority(self, kept_on: int) -> None:
         if kept_on and not self._is_majority(kept_on):
             # A forced write that only a minority has stored can be lost later.
-            self._tell(
+            self._warn(
                 f"the forced change is stored on only {kept_on} node(s), which is not a majority, so it may be lost"
             )
 
@@ -226,7 +228,7 @@ class LiveBackend(Backend):
             return False
         return 2 * count > sum(each.tag == "node" and each.get("type") != "remote" for each in children(listed))
 
-    def _ask(self, asked: Request) -> bytes:
+    def _query(self, asked: Request) -> bytes:
         return self.client().query(
             asked.xpath, no_children=asked.no_children, section=asked.section, node_path=asked.node_path
         )
@@ -277,10 +279,10 @@ def _try_locally(document: Document, writes: Sequence[Write], subject: lists.Sub
 
 
 def _document(data: bytes, source: str) -> Document:
-    return _told(lambda: Document.from_bytes(data, source))
+    return _convert_errors(lambda: Document.from_bytes(data, source))
 
 
-def _told(work: Callable[[], Result]) -> Result:
+def _convert_errors(work: Callable[[], Result]) -> Result:
     """Call `work`, converting CibError to BackendError."""
     try:
         return work()

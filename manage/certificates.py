@@ -26,12 +26,12 @@ VALID_DAYS = 20 * 365
 BROWSERS_DAYS = 397
 """Browsers reject server certificates that are valid for more than 398 days."""
 RENEWED_BEFORE = timedelta(days=30)
-CLOCKS_DIFFER = timedelta(days=1)
+CLOCK_SKEW = timedelta(days=1)
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 """The start of validity of the cluster's internal certificates. A clock that was set back must not lock a node out."""
 
 
-class NotSigned(Exception):
+class InvalidCertificate(Exception):
     """A certificate or key is invalid, or the CA's files cannot be used."""
 
 
@@ -52,44 +52,48 @@ def make_ca(organisation: str) -> tuple[bytes, bytes]:
 
 
 def issue(ca: bytes, ca_key: bytes, name: str, *, server: bool) -> bytes:
-    """Return a new key and certificate as PEM, valid for either a server or a client. Raises `NotSigned`."""
+    """Return a new key and certificate as PEM, valid for either a server or a client. Raises `InvalidCertificate`."""
     purpose = ExtendedKeyUsageOID.SERVER_AUTH if server else ExtendedKeyUsageOID.CLIENT_AUTH
     return _issue(ca, ca_key, name, purpose, VALID_DAYS, None)
 
 
 def issue_for_browsers(ca: bytes, ca_key: bytes, names: Sequence[str]) -> bytes:
-    """Return a new key and HTTPS certificate as PEM for the given host names and addresses. Raises `NotSigned`."""
+    """Return a new key and HTTPS certificate as PEM for the given host names and addresses. Raises
+    `InvalidCertificate`.
+    """
     return _issue(ca, ca_key, names[0][:64], ExtendedKeyUsageOID.SERVER_AUTH, BROWSERS_DAYS, _alternatives(names))
 
 
-def names_and_end(pem: bytes) -> tuple[list[str], int]:
-    """Return the subject alternative names and Unix expiry time of the first certificate. Raises `NotSigned`."""
+def names_and_expiry(pem: bytes) -> tuple[list[str], int]:
+    """Return the subject alternative names and Unix expiry time of the first certificate. Raises
+    `InvalidCertificate`.
+    """
     try:
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
         names = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         names = x509.SubjectAlternativeName([])
     except ValueError as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
     return [str(name.value) for name in names], int(known.not_valid_after_utc.timestamp())
 
 
-def check_own(pem: bytes, node: str) -> list[str]:
+def check_custom_certificate(pem: bytes, node: str) -> list[str]:
     """Validate a user-supplied key and certificate for a node, and return warnings about a name mismatch.
 
-    Raises `NotSigned` if a server cannot use them.
+    Raises `InvalidCertificate` if a server cannot use them.
     """
     begin = pem.find(b"-----BEGIN")
     try:
         key = load_pem_private_key(pem[begin:], None)
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise NotSigned(f"cannot read a private key and a certificate ({error})") from error
+        raise InvalidCertificate(f"cannot read a private key and a certificate ({error})") from error
     if key.public_key() != known.public_key():
-        raise NotSigned("the private key does not match the first certificate")
-    names, ends = names_and_end(pem)
+        raise InvalidCertificate("the private key does not match the first certificate")
+    names, ends = names_and_expiry(pem)
     if ends < datetime.now(UTC).timestamp():
-        raise NotSigned(f"the certificate expired on {known.not_valid_after_utc:%Y-%m-%d}")
+        raise InvalidCertificate(f"the certificate expired on {known.not_valid_after_utc:%Y-%m-%d}")
     fitting = any(name == node or (name.startswith("*.") and name[1:] == node[node.find(".") :]) for name in names)
     return (
         []
@@ -101,17 +105,17 @@ def check_own(pem: bytes, node: str) -> list[str]:
 def names_in(pem: bytes, ca: bytes) -> list[str]:
     """Return the names in an HTTPS certificate, or an empty list if it expires soon or another CA issued it.
 
-    Raises `NotSigned` if the CA certificate cannot be read.
+    Raises `InvalidCertificate` if the CA certificate cannot be read.
     """
     try:
         issuer = x509.load_pem_x509_certificate(ca)
     except ValueError as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
     try:
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
         known.verify_directly_issued_by(issuer)
         names = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (NotSigned, ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
+    except (InvalidCertificate, ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
         return []
     if datetime.now(UTC) + RENEWED_BEFORE > known.not_valid_after_utc:
         return []
@@ -141,9 +145,9 @@ def _issue(
         issuer = x509.load_pem_x509_certificate(ca)
         signer = load_pem_private_key(ca_key, None)
     except (ValueError, TypeError) as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
     if not isinstance(signer, ec.EllipticCurvePrivateKey) or signer.public_key() != issuer.public_key():
-        raise NotSigned("the private key does not match the certificate")
+        raise InvalidCertificate("the private key does not match the certificate")
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     builder = _builder(subject, issuer.subject, key.public_key(), signer.public_key(), days)
@@ -160,14 +164,14 @@ def fingerprint(pem: bytes) -> str:
     try:
         return x509.load_pem_x509_certificate(_certificate_in(pem)).fingerprint(hashes.SHA256()).hex()
     except ValueError as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
 
 
 def _certificate_in(pem: bytes) -> bytes:
-    """Return the PEM data from the first certificate onwards, skipping any key. Raises `NotSigned`."""
+    """Return the PEM data from the first certificate onwards, skipping any key. Raises `InvalidCertificate`."""
     begin = pem.find(b"-----BEGIN CERTIFICATE-----")
     if begin < 0:
-        raise NotSigned("no PEM certificate was found")
+        raise InvalidCertificate("no PEM certificate was found")
     return pem[begin:]
 
 
@@ -185,7 +189,7 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - CLOCKS_DIFFER if days <= BROWSERS_DAYS else _EPOCH)
+        .not_valid_before(now - CLOCK_SKEW if days <= BROWSERS_DAYS else _EPOCH)
         .not_valid_after(now + timedelta(days=days))
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer), critical=False)

@@ -22,7 +22,7 @@ from ocf.devices import path_of
 from ocf.machine_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
 from ocf.mount_identity import WantedMount, is_surely_other
 from ocf.mounts import Mount, mounted_at, mounted_below, read_mounts
-from ocf.unmounting import Deadlines, Unmounting, claim_of, last_line
+from ocf.unmounting import Deadlines, Unmounting, find_owned_mounts, last_line
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
 """Filesystem types without a journal. Other types recover automatically when they are mounted."""
@@ -37,7 +37,7 @@ _STOP_S = 60.0
 _FAST_STOP_S = 6.0
 _RESERVE_S = 2.0
 """Time reserved for diagnosing and reporting a failed stop. At most a third of the timeout is reserved."""
-_LOOK_S = 5.0
+_RESOLVE_TIMEOUT_S = 5.0
 
 
 PARAMETERS = (
@@ -166,13 +166,13 @@ def _directory(call: Call) -> str:
     given = os.path.normpath(call.text("directory"))
     if mounted_at(read_mounts(), given) is not None:
         return given
-    return patience.answer(lambda: os.path.realpath(given), _LOOK_S) or given
+    return patience.call_in_child(lambda: os.path.realpath(given), _RESOLVE_TIMEOUT_S) or given
 
 
 def _wanted(call: Call) -> WantedMount:
     device = call.text("device")
     if _is_bind(call):
-        device = patience.answer(lambda: os.path.realpath(device), _LOOK_S) or device
+        device = patience.call_in_child(lambda: os.path.realpath(device), _RESOLVE_TIMEOUT_S) or device
     return WantedMount(device, call.text("fstype"), _is_bind(call))
 
 
@@ -206,7 +206,7 @@ def _validate(call: Call) -> None:
         fail(Exit.NOT_CONFIGURED, f"{text}. Set force_clones=true only if each node has its own device")
 
 
-def _is_impossible(call: Call) -> bool:
+def _cannot_have_started(call: Call) -> bool:
     """Return whether the parameters rule out a successful start. Raise AgentError if this cannot be determined."""
     if not call.text("directory").startswith("/"):
         return True
@@ -223,7 +223,7 @@ def _is_impossible(call: Call) -> bool:
 
 
 def _monitor(call: Call) -> Exit:
-    if _is_impossible(call):
+    if _cannot_have_started(call):
         return Exit.NOT_RUNNING
     mounts = read_mounts()
     mount = mounted_at(mounts, _directory(call))
@@ -296,13 +296,13 @@ def _fsck(call: Call) -> None:
 
 def _stop(call: Call) -> Exit:
     begun = time.monotonic()
-    if _is_impossible(call):
+    if _cannot_have_started(call):
         return Exit.OK
     directory, wanted = _directory(call), _wanted(call)
-    claim = claim_of(directory, wanted, _part(call))
+    claim = find_owned_mounts(directory, wanted, _mount_root(call))
     if claim is None:
         return Exit.OK
-    time_s = _time_s(call)
+    time_s = _stop_timeout_s(call)
     time_s -= min(_RESERVE_S, time_s / 3)
     limits = Deadlines(kill=begun + time_s / 2, end=begun + time_s)
     may_kill = call.text("force_unmount") == "safe" or call.flag("force_unmount")
@@ -310,14 +310,14 @@ def _stop(call: Call) -> Exit:
     return Exit.OK
 
 
-def _time_s(call: Call) -> float:
+def _stop_timeout_s(call: Call) -> float:
     """Return the number of seconds available for a stop."""
     text = call.meta("timeout")
     time_s = int(text) / 1000 if is_number(text) and int(text) else _STOP_S
     return min(time_s, _FAST_STOP_S) if call.flag("fast_stop") else time_s
 
 
-def _part(call: Call) -> str | None:
+def _mount_root(call: Call) -> str | None:
     """Return the subvolume or subdirectory that the mount options select, or None if it is given only by id."""
     part: str | None = "/"
     for option in _options(call):

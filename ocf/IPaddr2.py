@@ -188,7 +188,7 @@ def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
         fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is not an IPv4 or IPv6 address")
 
 
-def _where_possible(handler: agent.Handler, nothing: Exit) -> agent.Handler:
+def _tolerate_invalid_address(handler: agent.Handler, nothing: Exit) -> agent.Handler:
     """Make a stop or probe return `nothing` if the address is invalid or its network namespace does not exist."""
 
     def guarded(call: Call) -> Exit:
@@ -281,7 +281,7 @@ def _removable(call: Call, kernel: Kernel, wanted: WantedAddress) -> list[Addres
     return [each for each in _present(kernel, wanted) if not _why_foreign(call, wanted, each)]
 
 
-def _place(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
+def _interface_and_prefix(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
     """Return the interface and prefix length to use. Raise AgentError if no interface can be determined."""
     interface = kernel.interface(wanted.nic) if wanted.nic else None
     if interface is None and wanted.nic:
@@ -310,7 +310,7 @@ def _broadcast(call: Call, wanted: WantedAddress, prefix: int) -> str:
 def _start(call: Call) -> Exit:
     wanted = _wanted(call)
     with _kernel(call) as kernel:
-        interface, prefix = _place(kernel, wanted)
+        interface, prefix = _interface_and_prefix(kernel, wanted)
         if interface.up:
             _require_link(call, interface)
         # LVS real servers also keep the address on the loopback interface, where other hosts do not see it.
@@ -319,7 +319,7 @@ def _start(call: Call) -> Exit:
         ]
         if elsewhere:
             fail(Exit.GENERIC, f"cannot add {wanted.ip} to {interface.name}: it is already on {elsewhere[0]}")
-        station = arp.Station(interface.name, interface.index, interface.mac, wanted.ip)
+        station = arp.AddressBinding(interface.name, interface.index, interface.mac, wanted.ip)
         present = _present(kernel, wanted)
         _reject_permanent(call, wanted, present)
         if not present:
@@ -339,13 +339,18 @@ def _require_link(call: Call, interface: KernelInterface) -> None:
 
 
 def _add(
-    call: Call, kernel: Kernel, wanted: WantedAddress, interface: KernelInterface, prefix: int, station: arp.Station
+    call: Call,
+    kernel: Kernel,
+    wanted: WantedAddress,
+    interface: KernelInterface,
+    prefix: int,
+    station: arp.AddressBinding,
 ) -> None:
     label = f"{interface.name}:{wanted.label}" if wanted.label else ""
     if len(label) > _LABEL_BYTES:
         fail(Exit.NOT_CONFIGURED, f"the label {label} has more than {_LABEL_BYTES} characters")
     if call.flag("run_arping") and wanted.version == 4 and interface.resolves and interface.up:
-        holder = arp.holder(station, _COLLISION_WAIT_MS)
+        holder = arp.probe_address(station, _COLLISION_WAIT_MS)
         if holder is not None:
             fail(Exit.GENERIC, f"{wanted.ip} is in use by {holder} on {interface.name}")
     with contextlib.suppress(agent.AgentError):  # a full /run must not prevent a failover
@@ -362,7 +367,7 @@ def _add(
     )
 
 
-def _announce(call: Call, station: arp.Station) -> None:
+def _announce(call: Call, station: arp.AddressBinding) -> None:
     """Announce the address once before the start completes, and repeat the announcement in the background."""
     count = call.number("arp_count")
     if count <= 0:
@@ -420,12 +425,12 @@ def _monitor(call: Call) -> Exit:
         fail(Exit.GENERIC, f"{wanted.ip} is in use on this link: duplicate address detection failed")
     refresh = call.number("arp_count_refresh")
     if refresh > 0 and not call.is_probe and interface.resolves:
-        station = arp.Station(interface.name, interface.index, interface.mac, wanted.ip)
+        station = arp.AddressBinding(interface.name, interface.index, interface.mac, wanted.ip)
         arp.ArpAnnouncer(station).repeat_in_background(refresh, call.number("arp_interval"))
     return Exit.OK
 
 
-def _refusals(handler: agent.Handler) -> agent.Handler:
+def _report_kernel_errors(handler: agent.Handler) -> agent.Handler:
     """Wrap a handler so that an OSError fails the action, with the kernel's message as the exit reason."""
 
     def guarded(call: Call) -> Exit:
@@ -462,9 +467,9 @@ AGENT = Agent(
         Action("validate-all", 20),
     ),
     handlers={
-        "start": _refusals(_start),
-        "stop": _refusals(_where_possible(_stop, Exit.OK)),
-        "monitor": _refusals(_where_possible(_monitor, Exit.NOT_RUNNING)),
+        "start": _report_kernel_errors(_start),
+        "stop": _report_kernel_errors(_tolerate_invalid_address(_stop, Exit.OK)),
+        "monitor": _report_kernel_errors(_tolerate_invalid_address(_monitor, Exit.NOT_RUNNING)),
     },
     validate=_validate,
     tolerant=True,

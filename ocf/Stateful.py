@@ -17,7 +17,7 @@ def _state(call: Call) -> str | None:
     return Marker(call, "Stateful", "state").read()
 
 
-def _become(call: Call, role: str) -> Exit:
+def _set_role(call: Call, role: str) -> Exit:
     Marker(call, "Stateful", "state").write(role)
     set_score(_SCORES[role])
     return Exit.OK
@@ -26,7 +26,7 @@ def _become(call: Call, role: str) -> Exit:
 def _start(call: Call) -> Exit:
     if _state(call) == _PROMOTED:
         fail(Exit.GENERIC, "cannot start: the resource is already promoted")
-    return _become(call, _UNPROMOTED)
+    return _set_role(call, _UNPROMOTED)
 
 
 def _stop(call: Call) -> Exit:
@@ -38,13 +38,13 @@ def _stop(call: Call) -> Exit:
 def _promote(call: Call) -> Exit:
     if _state(call) is None:
         fail(Exit.NOT_RUNNING, "cannot promote: the resource is not running")
-    return _become(call, _PROMOTED)
+    return _set_role(call, _PROMOTED)
 
 
 def _demote(call: Call) -> Exit:
     if _state(call) is None:
         fail(Exit.NOT_RUNNING, "cannot demote: the resource is not running")
-    return _become(call, _UNPROMOTED)
+    return _set_role(call, _UNPROMOTED)
 
 
 def _monitor(call: Call) -> Exit:

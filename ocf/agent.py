@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Literal, NoReturn
 
 from ipc.digits import is_number
-from ipc.markup import in_quotes, in_text
+from ipc.markup import escape_xml_text, quote_xml_attribute
 
 _DEFAULT_STATE_DIRECTORY = "/run/resource-agents"
 
@@ -230,13 +230,13 @@ class Agent:
         return f"""\
 <?xml version="1.0"?>
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
-<resource-agent name={in_quotes(self.name)} version={in_quotes(self.version)}>
+<resource-agent name={quote_xml_attribute(self.name)} version={quote_xml_attribute(self.version)}>
 <version>1.0</version>
 
 <longdesc lang="en">
-{in_text(self.long)}
+{escape_xml_text(self.long)}
 </longdesc>
-<shortdesc lang="en">{in_text(self.short)}</shortdesc>
+<shortdesc lang="en">{escape_xml_text(self.short)}</shortdesc>
 
 <parameters>
 {parameters}
@@ -258,15 +258,15 @@ def main(agent: Agent, argv: Sequence[str]) -> int:
 
 
 def _parameter_xml(parameter: Parameter) -> str:
-    default = f" default={in_quotes(parameter.default)}" if parameter.default is not None else ""
+    default = f" default={quote_xml_attribute(parameter.default)}" if parameter.default is not None else ""
     reloadable = ' reloadable="1"' if parameter.reloadable else ""
     flags = f'unique="{int(parameter.unique)}" required="{int(parameter.required)}"{reloadable}'
     return f"""\
-<parameter name={in_quotes(parameter.name)} {flags}>
+<parameter name={quote_xml_attribute(parameter.name)} {flags}>
 <longdesc lang="en">
-{in_text(parameter.long)}
+{escape_xml_text(parameter.long)}
 </longdesc>
-<shortdesc lang="en">{in_text(parameter.short)}</shortdesc>
+<shortdesc lang="en">{escape_xml_text(parameter.short)}</shortdesc>
 <content type="{parameter.kind}"{default} />
 </parameter>"""
 

@@ -20,9 +20,9 @@ from ocf.processes import Process
 from ocf.state_file import head_of, read_state, write_state
 from ocf.system_programs import SYSTEM_PATH
 
-_ENDS_AT_ONCE_S = 0.3
+_EARLY_EXIT_S = 0.3
 """How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""
-_ASK_AGAIN_S = 0.2
+_POLL_S = 0.2
 _RESERVE_S = 1.0
 _MARK = "OCF_RESOURCE_INSTANCE"
 """The environment variable that identifies the resource's process and all its descendants."""
@@ -40,13 +40,13 @@ def _pidfile(call: Call) -> Path:
     return Path(call.text("pidfile") or f"/run/anything_{call.instance}.pid")
 
 
-def _noted(call: Call) -> Process | None:
+def _recorded_process(call: Call) -> Process | None:
     return processes.read_process(read_state(_state(call)))
 
 
 def _running(call: Call) -> Process | None:
     """Return the process that the agent started or, failing that, a process of the same program from the pid file."""
-    noted = _noted(call)
+    noted = _recorded_process(call)
     if noted is not None and processes.lives(noted):
         return noted
     found = processes.successor_in(_pidfile(call), noted)
@@ -107,7 +107,7 @@ def _check_node(call: Call) -> Exit:
 
 def _require_free_pidfile(call: Call) -> None:
     """Fail if the pid file belongs to something else. The start would overwrite it, and the stop would remove it."""
-    path, noted = _pidfile(call), _noted(call)
+    path, noted = _pidfile(call), _recorded_process(call)
     if not call.text("pidfile") or (noted is not None and processes.pid_in(path) == noted.pid):
         return
     text = (head_of(path) or "").strip("\0 \n")
@@ -120,7 +120,7 @@ def _start(call: Call) -> Exit:
         return Exit.OK
     _check_node(call)
     _require_free_pidfile(call)
-    _end(call, None)  # terminate orphans from a previous run
+    _terminate(call, None)  # terminate orphans from a previous run
     began = time.monotonic()
     child = _launch(call)
     process = processes.process(child.pid)
@@ -128,13 +128,13 @@ def _start(call: Call) -> Exit:
         write_state(_state(call), processes.text_of(process))
         write_state(_pidfile(call), f"{child.pid}\n")
     with contextlib.suppress(subprocess.TimeoutExpired):
-        fail(Exit.GENERIC, f"{call.text('binfile')} exited immediately with code {child.wait(_ENDS_AT_ONCE_S)}")
+        fail(Exit.GENERIC, f"{call.text('binfile')} exited immediately with code {child.wait(_EARLY_EXIT_S)}")
     while wrong := _hook_fails(call):
         if child.poll() is not None:
             fail(Exit.GENERIC, f"{call.text('binfile')} exited with code {child.returncode} during startup")
         if time.monotonic() - began > call.limit_s - _RESERVE_S:
             fail(Exit.GENERIC, wrong)
-        time.sleep(_ASK_AGAIN_S)
+        time.sleep(_POLL_S)
     return Exit.OK
 
 
@@ -179,12 +179,12 @@ def _hook_fails(call: Call) -> str:
     return f"monitor_hook failed with code {done.returncode}{': ' + said if said else ''}" if done.returncode else ""
 
 
-def _end(call: Call, process: Process | None) -> None:
+def _terminate(call: Call, process: Process | None) -> None:
     """Terminate the process and then its remaining descendants. Raise AgentError if any of them survives."""
     term_s = _term_s(call)
     kill_s = max(_RESERVE_S, (call.limit_s - term_s) / 2)
     left = processes.end([process] if process else [], [(SIGTERM, term_s), (SIGKILL, kill_s)])
-    leader = process or _noted(call)
+    leader = process or _recorded_process(call)
     if leader is not None and not left:
         others = processes.session_of(leader, lambda pid: _is_marked(call, pid))
         left = processes.end(others, [(SIGTERM, min(term_s, kill_s) / 2), (SIGKILL, kill_s / 2)])
@@ -193,8 +193,8 @@ def _end(call: Call, process: Process | None) -> None:
 
 
 def _stop(call: Call) -> Exit:
-    process, noted = _running(call), _noted(call)
-    _end(call, process)
+    process, noted = _running(call), _recorded_process(call)
+    _terminate(call, process)
     # A pid file that names another process belongs to another service.
     if processes.pid_in(_pidfile(call)) in [each.pid for each in (process, noted) if each is not None]:
         _pidfile(call).unlink(missing_ok=True)
@@ -204,7 +204,7 @@ def _stop(call: Call) -> Exit:
 
 def _monitor(call: Call) -> Exit:
     if _running(call) is None:
-        noted = _noted(call)
+        noted = _recorded_process(call)
         if noted is not None and not call.is_probe:
             fail(Exit.NOT_RUNNING, f"process {noted.pid} has exited")
         return Exit.NOT_RUNNING

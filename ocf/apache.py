@@ -12,9 +12,9 @@ from pathlib import Path
 from ocf import agent, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.page_check import Check, check_url, expression, read_check
-from ocf.shell_words import words_of
+from ocf.shell_words import split_parameter
 from ocf.system_programs import run
-from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
+from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 
 _PROGRAMS = ("/usr/sbin/apache2", "/usr/sbin/httpd2", "/usr/sbin/httpd", "/usr/sbin/apache", "/usr/local/sbin/httpd")
 _CONFIGURATIONS = ("/etc/apache2/httpd.conf", "/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf")
@@ -48,7 +48,7 @@ def _with_variables(call: Call, script: str) -> list[str]:
 def _command(call: Call, program: str, *more: str) -> list[str]:
     """Return the command that runs Apache with its variables, its configuration and a fallback pid file."""
     pidfile = f"PidFile {call.state_directory}/apache-{call.instance}.pid"
-    options = ["-C", pidfile, "-DSTATUS", *words_of(call, "options"), "-f", _configuration(call)]
+    options = ["-C", pidfile, "-DSTATUS", *split_parameter(call, "options"), "-f", _configuration(call)]
     return [*_with_variables(call, 'exec "$@"'), program, *options, *more]
 
 
@@ -85,7 +85,7 @@ def _validate(call: Call) -> None:
         check_url(name, call.text(name))
     for name in ("testregex", "testregex10"):
         expression(call.text(name))
-    words_of(call, "options")
+    split_parameter(call, "options")
 
 
 def _check(call: Call, found: RunningServer) -> None:
@@ -96,19 +96,19 @@ def _check(call: Call, found: RunningServer) -> None:
     url, match = call.text("statusurl"), call.text("testregex")
     if not url and not match:
         # No status page is configured, so any HTTP response counts as success.
-        web_server.answers(call, found, _STATUS_PAGE)
+        web_server.require_response(call, found, _STATUS_PAGE)
         return
     url = url or _STATUS_PAGE
-    Check(base_of(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
+    Check(base_url(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
 
 
 def _deeper_check(call: Call, found: RunningServer) -> Check:
     if file := call.text("testconffile"):
-        return read_check(Path(file), call.text("testname"), base_of(call, found))
+        return read_check(Path(file), call.text("testname"), base_url(call, found))
     url, match = call.text("testurl"), call.text("testregex10")
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 10 needs testurl and testregex10, or testconffile")
-    return Check(base_of(call, found) + url if url.startswith("/") else url, match)
+    return Check(base_url(call, found) + url if url.startswith("/") else url, match)
 
 
 def _start(call: Call) -> Exit:

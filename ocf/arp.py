@@ -28,7 +28,7 @@ _ALL_NODES = "ff02::1"
 
 
 @dataclass(frozen=True, slots=True)
-class Station:
+class AddressBinding:
     """An IP address together with the interface and MAC address that it is bound to."""
 
     interface: str
@@ -59,7 +59,7 @@ class ArpAnnouncer:
     CPUs. Leaving that to the background process makes the start faster.
     """
 
-    def __init__(self, station: Station) -> None:
+    def __init__(self, station: AddressBinding) -> None:
         """Open the socket. Raises OSError."""
         self._station = station
         if ":" in station.ip:
@@ -94,7 +94,7 @@ class ArpAnnouncer:
             os._exit(0)
 
 
-def holder(station: Station, wait_ms: int) -> str | None:
+def probe_address(station: AddressBinding, wait_ms: int) -> str | None:
     """Send an ARP probe (RFC 5227) and return the MAC address of the host that uses the IP, or None on timeout."""
     target_ip = socket.inet_aton(station.ip)
     deadline = time.monotonic() + wait_ms / 1000
@@ -113,7 +113,7 @@ def holder(station: Station, wait_ms: int) -> str | None:
     return None
 
 
-def _advertisement(station: Station) -> bytes:
+def _advertisement(station: AddressBinding) -> bytes:
     """Build an unsolicited neighbour advertisement that overrides cached entries. The kernel adds the checksum."""
     target = socket.inet_pton(socket.AF_INET6, station.ip)
     # Without the router flag, hosts would remove a router from their default router lists (RFC 4861, section 7.2.5).
@@ -128,7 +128,7 @@ def _forwards(interface: str) -> bool:
         return False
 
 
-def _icmp_socket(station: Station) -> socket.socket:
+def _icmp_socket(station: AddressBinding) -> socket.socket:
     icmp = socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6)
     icmp.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
     icmp.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, station.index)

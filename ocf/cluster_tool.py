@@ -13,7 +13,7 @@ def call_tool(name: str, *arguments: str) -> str:
     return _run(name, arguments)[1]
 
 
-def ask_tool(name: str, *arguments: str) -> str:
+def tool_output(name: str, *arguments: str) -> str:
     """Run a tool and return its output, or "" on failure."""
     return _run(name, arguments)[0]
 

@@ -14,14 +14,14 @@ from pathlib import Path
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.cluster_tool import ask_tool
+from ocf.cluster_tool import tool_output
 from ocf.processes import Process
 from ocf.system_programs import SYSTEM_PATH, run
 
 CONFIGURATION = Path("/sys/kernel/config")
 LOCKSPACES = Path("/sys/kernel/dlm")
-_LOOK_S = 0.1
-_SHARE = 0.9
+_POLL_S = 0.1
+_TIMEOUT_FRACTION = 0.9
 """The fraction of an action's timeout that is spent waiting. The rest is reserved for reporting a failure."""
 _NO = ("false", "no", "off", "n", "0")
 
@@ -66,7 +66,7 @@ def _monitor(call: Call) -> Exit:
 
 
 def _start(call: Call) -> Exit:
-    deadline = time.monotonic() + call.limit_s * _SHARE
+    deadline = time.monotonic() + call.limit_s * _TIMEOUT_FRACTION
     if not _daemons(call):
         _refuse_orphans()
         if shutil.which(call.text("daemon"), path=SYSTEM_PATH) is None:
@@ -82,7 +82,7 @@ def _start(call: Call) -> Exit:
             fail(Exit.GENERIC, "dlm_controld exited during startup. It needs 'engine corosync'; see the system log")
         if time.monotonic() > deadline:
             fail(Exit.GENERIC, "dlm_controld received no membership from Corosync. See 'dlm_tool dump'")
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
     return _monitor(call)
 
 
@@ -90,7 +90,7 @@ def _require_fencing(call: Call) -> None:
     if call.flag("allow_stonith_disabled"):
         return
     for name in ("fencing-enabled", "stonith-enabled"):
-        if value := ask_tool("crm_attribute", "--type=crm_config", f"--name={name}", "--query", "--quiet"):
+        if value := tool_output("crm_attribute", "--type=crm_config", f"--name={name}", "--query", "--quiet"):
             if value.lower() in _NO:
                 fail(Exit.NOT_CONFIGURED, f"{name} is {value}, but DLM needs fencing to recover a lost node's locks")
             return
@@ -108,7 +108,7 @@ def _stop(call: Call) -> Exit:
 
     The daemon ignores the signal while it has lockspaces. SIGKILL is never used, because it would orphan them.
     """
-    deadline = time.monotonic() + call.limit_s * _SHARE
+    deadline = time.monotonic() + call.limit_s * _TIMEOUT_FRACTION
     while processes.end(_daemons(call), [(signal.SIGTERM, 1.0)]):
         if time.monotonic() > deadline:
             names = _lockspaces()

@@ -16,9 +16,9 @@ Number = tuple[int, int]
 _LIMIT_S = 5.0
 _TAGS = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label": "LABEL"}
 _LINKS = {"UUID": "by-uuid", "LABEL": "by-label", "PARTUUID": "by-partuuid", "PARTLABEL": "by-partlabel"}
-MACHINE = "pid:[4026531836]"
+INITIAL_PID_NAMESPACE = "pid:[4026531836]"
 """The kernel's initial PID namespace (linux/proc_ns.h). A process in any other namespace is in a container."""
-_REGISTERS = {"ext2": "ext4", "ext3": "ext4", "ext4": "ext4", "xfs": "xfs", "btrfs": "btrfs", "f2fs": "f2fs"}
+_SYSFS_DIRECTORIES = {"ext2": "ext4", "ext3": "ext4", "ext4": "ext4", "xfs": "xfs", "btrfs": "btrfs", "f2fs": "f2fs"}
 """For each filesystem type that lists its active filesystems in /sys/fs, the name of its subdirectory there."""
 
 
@@ -64,7 +64,7 @@ def numbers_of(device: str, *, search: bool = False) -> frozenset[Number] | None
     return frozenset(_loops_of(status)) if stat.S_ISREG(status.mode) else None
 
 
-def numbers_shown(mount: Mount) -> frozenset[Number] | None:
+def numbers_of_mount(mount: Mount) -> frozenset[Number] | None:
     """Return the numbers of a mount's block devices, or None if it has none or they cannot be determined."""
     if mount.major:
         return frozenset({mount.filesystem})
@@ -85,7 +85,7 @@ def active(numbers: Iterable[Number], fstype: str) -> str | None:
     In a container the result is always None, because another cluster node on the same kernel may legitimately use the
     disk.
     """
-    if os.readlink("/proc/self/ns/pid") != MACHINE:
+    if os.readlink("/proc/self/ns/pid") != INITIAL_PID_NAMESPACE:
         return None
     for major, minor in numbers:
         place = Path(f"/sys/dev/block/{major}:{minor}")
@@ -96,7 +96,7 @@ def active(numbers: Iterable[Number], fstype: str) -> str | None:
 
 
 def _is_active(name: str, place: Path, fstype: str) -> bool:
-    kind = _REGISTERS.get(fstype)
+    kind = _SYSFS_DIRECTORIES.get(fstype)
     register = Path("/sys/fs", kind or "")
     if kind == "btrfs":
         return any(register.glob(f"*/devices/{name}"))
@@ -155,14 +155,14 @@ class _Status:
 
 def _status(path: str) -> _Status | None:
     """Return a file's status, or None if it is missing or stat hangs, as on an unresponsive file server."""
-    text = _ask_status(path) if path.startswith("/dev/") else patience.answer(lambda: _ask_status(path), _LIMIT_S)
+    text = _stat_text(path) if path.startswith("/dev/") else patience.call_in_child(lambda: _stat_text(path), _LIMIT_S)
     if not text:
         return None
     mode, rdev, filesystem, inode, real = text.split(" ", 4)
     return _Status(int(mode), int(rdev), (int(filesystem), int(inode)), real)
 
 
-def _ask_status(path: str) -> str:
+def _stat_text(path: str) -> str:
     try:
         status = os.stat(path)
         return f"{status.st_mode} {status.st_rdev} {status.st_dev} {status.st_ino} {os.path.realpath(path)}"

@@ -65,7 +65,7 @@ def _configured() -> list[Export]:
     ]
 
 
-def _line_of(wanted: Export, table: Collection[Export]) -> Export | None:
+def _find_export(wanted: Export, table: Collection[Export]) -> Export | None:
     """Find an export in the export table, where exportfs lists a host under its canonical name."""
     client = wanted.client.replace("[", "").replace("]", "")
     here = [each for each in table if each.directory == wanted.directory]
@@ -103,7 +103,7 @@ def _state(call: Call) -> Path:
     return call.state_directory / f"exportfs-{call.instance}.state"
 
 
-def _noted(call: Call) -> list[Export]:
+def _recorded_exports(call: Call) -> list[Export]:
     """Return the exports that a start recorded in the state file. The parameters may have changed since."""
     lines = (read_state(_state(call)) or "").splitlines()
     return [Export(*line.split("\t", 1)) for line in lines if "\t" in line]
@@ -114,14 +114,14 @@ def _permanent(call: Call) -> list[Export]:
 
     A start by this agent records the export. A start by the agent of resource-agents sets the resource's fsid.
     """
-    table, noted = _exported(), _noted(call)
+    table, noted = _exported(), _recorded_exports(call)
     return [
         export
         for number, export in enumerate(_wanted(call))
         if export not in noted
-        and (line := _line_of(export, table)) is not None
+        and (line := _find_export(export, table)) is not None
         and f"fsid={_fsid(call, number).replace('root', '0')}" not in table[line]
-        and _line_of(export, _configured()) is not None
+        and _find_export(export, _configured()) is not None
     ]
 
 
@@ -177,13 +177,13 @@ def _start(call: Call) -> Exit:
     for export in _permanent(call):
         fail(Exit.GENERIC, f"/etc/exports already exports {export.directory} to {export.client}. Remove it there")
     wanted = _wanted(call)
-    ours = dict.fromkeys([*_noted(call), *wanted])
+    ours = dict.fromkeys([*_recorded_exports(call), *wanted])
     write_state(_state(call), "".join(f"{each.directory}\t{each.client}\n" for each in ours))
     for number, export in enumerate(wanted):
-        if _line_of(export, _exported()) is None:
+        if _find_export(export, _exported()) is None:
             said = _exportfs("-o", _options(call, number), f"{export.client}:{export.directory}")
             # The export may be in the table despite an error. The stop that follows a failed start removes it.
-            if said or _line_of(export, _exported()) is None:
+            if said or _find_export(export, _exported()) is None:
                 fail(
                     Exit.GENERIC,
                     f"cannot export {export.directory} to {export.client}: {said or 'no reason given'}",
@@ -194,22 +194,22 @@ def _start(call: Call) -> Exit:
 
 def _stop(call: Call) -> Exit:
     begun = time.monotonic()
-    ours = list(dict.fromkeys([*_noted(call), *_owned(call)]))
+    ours = list(dict.fromkeys([*_recorded_exports(call), *_owned(call)]))
     table = _exported()
-    present = [each for each in ours if _line_of(each, table) is not None]
+    present = [each for each in ours if _find_export(each, table) is not None]
     for export in present:
-        _keep_clients(call, export.directory)
+        _save_clients(call, export.directory)
         said = _exportfs("-u", f"{export.client}:{export.directory}")
-        if _line_of(export, _exported()) is not None:
+        if _find_export(export, _exported()) is not None:
             fail(Exit.GENERIC, f"{export.directory} is still exported to {export.client}: {said}")
     if present:
         _exportfs("-f")  # the kernel's export cache keeps the filesystem busy
-        _let_go(call, present, begun + call.limit_s - _RESERVE_S)
+        _release_locks(call, present, begun + call.limit_s - _RESERVE_S)
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 
 
-def _let_go(call: Call, exports: Sequence[Export], deadline: float) -> None:
+def _release_locks(call: Call, exports: Sequence[Export], deadline: float) -> None:
     """Release the clients' locks and wait for their NFSv4 leases to expire, if the parameters request it."""
     unlock, lease = _KERNEL / "unlock_filesystem", _KERNEL / "nfsv4leasetime"
     if call.flag("unlock_on_stop") and unlock.exists():
@@ -226,8 +226,8 @@ def _let_go(call: Call, exports: Sequence[Export], deadline: float) -> None:
 
 
 def _monitor(call: Call) -> Exit:
-    wanted, table = _owned(call) or _noted(call), _exported()
-    missing = [each for each in wanted if _line_of(each, table) is None]
+    wanted, table = _owned(call) or _recorded_exports(call), _exported()
+    missing = [each for each in wanted if _find_export(each, table) is None]
     if len(missing) == len(wanted):
         return Exit.NOT_RUNNING
     if missing:
@@ -236,7 +236,7 @@ def _monitor(call: Call) -> Exit:
         )
     if not call.is_probe:
         for export in wanted:
-            _keep_clients(call, export.directory)
+            _save_clients(call, export.directory)
     return Exit.OK
 
 
@@ -252,7 +252,7 @@ def _clients(file: Path) -> list[str]:
         return []
 
 
-def _keep_clients(call: Call, directory: str) -> None:
+def _save_clients(call: Call, directory: str) -> None:
     """Save the list of NFSv3 clients in the exported directory, so that it survives a failover.
 
     The file is written only if the list has changed.

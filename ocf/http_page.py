@@ -70,7 +70,7 @@ def fetch(text: str, limit_s: float, user: str = "") -> Page:
     deadline = time.monotonic() + limit_s
     url = read_url(text)
     for _ in range(_REDIRECTIONS):
-        page = _answer(_ask(url, user or url.user, deadline))
+        page = _parse_response(_send_request(url, user or url.user, deadline))
         if not (300 <= page.status < 400 and page.location):
             return page
         target = page.location
@@ -84,7 +84,7 @@ def fetch(text: str, limit_s: float, user: str = "") -> Page:
     raise PageError(f"too many redirects for {text}")
 
 
-def _ask(url: Url, user: str, deadline: float) -> bytes:
+def _send_request(url: Url, user: str, deadline: float) -> bytes:
     """Send a GET request and return the raw response."""
     host = f"[{url.host}]" if ":" in url.host else url.host
     head = [f"GET {url.path} HTTP/1.0", f"Host: {host}:{url.port}", "User-Agent: pacekeeper", "Connection: close"]
@@ -134,7 +134,7 @@ def _encrypted(plain: socket.socket) -> socket.socket:
     return context.wrap_socket(plain)
 
 
-def _answer(data: bytes) -> Page:
+def _parse_response(data: bytes) -> Page:
     head, _, body = data.partition(b"\r\n\r\n")
     status = _STATUS.match(head)
     if status is None:

@@ -34,7 +34,7 @@ class EchoSchedule:
     timeout_s: float
 
 
-def answering(targets: list[Target], patience: EchoSchedule, source: str = "") -> set[int]:
+def ping_targets(targets: list[Target], patience: EchoSchedule, source: str = "") -> set[int]:
     """Ping the targets and return the indexes of those that reply.
 
     `source` is the local address or interface to send from. Raise OSError if the source does not exist or the process
@@ -51,7 +51,7 @@ def answering(targets: list[Target], patience: EchoSchedule, source: str = "") -
         for attempt in range(patience.attempts):
             for number in sorted(waiting):
                 if targets[number].family in doors:
-                    doors[targets[number].family].ask(number, targets[number].address)
+                    doors[targets[number].family].send_request(number, targets[number].address)
             last = attempt == patience.attempts - 1
             _listen(doors.values(), waiting, patience.timeout_s if last else patience.interval_s)
             if not waiting:
@@ -69,7 +69,7 @@ def _listen(doors: Iterable[EchoSocket], waiting: set[int], limit_s: float) -> N
     while waiting and (left := deadline - time.monotonic()) > 0:
         for number, _ in poller.poll(left * 1000):
             with contextlib.suppress(OSError):
-                if (heard := by_number[number].hear()) is not None:
+                if (heard := by_number[number].receive_reply()) is not None:
                     waiting.discard(heard[1])
 
 
@@ -81,11 +81,11 @@ def _has_ipv6() -> bool:
 def _open(family: socket.AddressFamily, source: str, stack: contextlib.ExitStack) -> EchoSocket:
     door = stack.enter_context(contextlib.closing(EchoSocket(family)))
     if source:
-        _leave_by(door, source)
+        _bind_source(door, source)
     return door
 
 
-def _leave_by(door: EchoSocket, source: str) -> None:
+def _bind_source(door: EchoSocket, source: str) -> None:
     """Bind a socket to a source interface, or to a source address if that is of the socket's family."""
     family = _family_of(source)
     if family is None:

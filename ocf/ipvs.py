@@ -18,7 +18,7 @@ from ocf.system_programs import SYSTEM_PATH
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
 """How long a start waits for keepalived to exit. The checker writes its pid before it reads its configuration."""
-_LOOK_S = 0.05
+_POLL_S = 0.05
 _PIDS = {"--pid": "pid", "--checkers_pid": "checker.pid", "--vrrp_pid": "vrrp.pid", "--bfd_pid": "bfd.pid"}
 
 
@@ -26,7 +26,7 @@ def _file(call: Call, ending: str) -> Path:
     return call.state_directory / f"ipvs-{call.instance}.{ending}"
 
 
-def _noted(call: Call) -> Process | None:
+def _recorded_process(call: Call) -> Process | None:
     return processes.read_process(read_state(_file(call, "state")))
 
 
@@ -54,7 +54,7 @@ def _check_node(call: Call) -> Exit:
 
 
 def _start(call: Call) -> Exit:
-    noted = _noted(call)
+    noted = _recorded_process(call)
     if noted is not None and processes.lives(noted):
         return Exit.OK
     program = _program(call)
@@ -74,13 +74,13 @@ def _start(call: Call) -> Exit:
     if parent is not None:
         write_state(_file(call, "state"), processes.text_of(parent))
         while child.poll() is None and not (_checker(call, parent) and _KERNELS_TABLE.exists()):
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
     with contextlib.suppress(subprocess.TimeoutExpired):
-        _explain(call, program, child.wait(_SETTLE_S))
+        _fail_startup(call, program, child.wait(_SETTLE_S))
     return Exit.OK
 
 
-def _explain(call: Call, program: str, code: int) -> None:
+def _fail_startup(call: Call, program: str, code: int) -> None:
     """Raise AgentError with the reason why keepalived exited during startup."""
     if not _KERNELS_TABLE.exists():
         fail(Exit.NOT_INSTALLED, "the kernel does not support IPVS: cannot load the ip_vs module")
@@ -92,7 +92,7 @@ def _explain(call: Call, program: str, code: int) -> None:
 
 
 def _stop(call: Call) -> Exit:
-    if (noted := _noted(call)) is not None:
+    if (noted := _recorded_process(call)) is not None:
         # The checker removes the virtual servers from the kernel when it exits, even if its parent was killed.
         both = [noted, *filter(None, [_checker(call, noted)])]
         if left := processes.end(both, [(SIGTERM, call.limit_s / 2), (SIGKILL, call.limit_s / 4)]):
@@ -103,7 +103,7 @@ def _stop(call: Call) -> Exit:
 
 
 def _monitor(call: Call) -> Exit:
-    noted = _noted(call)
+    noted = _recorded_process(call)
     if noted is None:
         return Exit.NOT_RUNNING
     if not processes.lives(noted):
@@ -114,7 +114,7 @@ def _monitor(call: Call) -> Exit:
 
 
 def _reload(call: Call) -> Exit:
-    if (noted := _noted(call)) is not None:
+    if (noted := _recorded_process(call)) is not None:
         processes.send(noted, SIGHUP)
     return _monitor(call)
 

@@ -50,4 +50,4 @@ def _is_device_of(mount: Mount, device: str) -> bool:
     if device == mount.source:
         return True
     numbers = devices.numbers_of(device, search=True) or frozenset()
-    return not numbers.isdisjoint(devices.numbers_shown(mount) or ())
+    return not numbers.isdisjoint(devices.numbers_of_mount(mount) or ())

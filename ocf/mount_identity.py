@@ -32,7 +32,7 @@ def is_surely_other(mount: Mount, wanted: WantedMount, mounts: Sequence[Mount]) 
     ours = devices.numbers_of(wanted.device)
     if ours is None:
         return False
-    theirs = devices.numbers_shown(mount)
+    theirs = devices.numbers_of_mount(mount)
     if theirs is None:
         # The device node may have disappeared while the disk is still mounted.
         return not mount.source.startswith("/")

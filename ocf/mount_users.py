@@ -40,8 +40,8 @@ def users_of(busy: BusyMounts) -> list[int]:
     The agent and its ancestors are excluded. If the search hangs on an unresponsive file server, it is repeated without
     accessing any file. That may miss processes, but reports no false ones.
     """
-    spared = {1, *_ourselves()}
-    said = patience.answer(lambda: " ".join(map(str, _search(busy, spared, touch=True))), _LIMIT_S)
+    spared = {1, *_own_ancestry()}
+    said = patience.call_in_child(lambda: " ".join(map(str, _search(busy, spared, touch=True))), _LIMIT_S)
     if said is None:
         return list(_search(busy, spared, touch=False))
     return [int(pid) for pid in said.split()]
@@ -54,7 +54,7 @@ def signal_all(pids: list[int], number: signal.Signals) -> None:
             os.kill(pid, number)
 
 
-def lives(pid: int) -> bool:
+def is_alive(pid: int) -> bool:
     """Return whether a process exists and is not a zombie."""
     return _state(pid)[0] not in ("Z", "X")
 
@@ -74,7 +74,7 @@ def _state(pid: int) -> tuple[str, str]:
     return state, parent
 
 
-def _ourselves() -> Iterator[int]:
+def _own_ancestry() -> Iterator[int]:
     """Yield the pids of this process and its ancestors, such as the executor or the administrator's shell."""
     pid = os.getpid()
     while pid > 0:
@@ -90,7 +90,7 @@ def _search(busy: BusyMounts, spared: set[int], *, touch: bool) -> Iterator[int]
             yield int(name)
             continue
         links = [f"/proc/{name}/cwd", f"/proc/{name}/root", *_mapped(name)]
-        if any(_leads_there(busy, name, link, touch) for link in links) or _opens(busy, name, touch):
+        if any(_link_is_on_mounts(busy, name, link, touch) for link in links) or _has_open_file(busy, name, touch):
             yield int(name)
 
 
@@ -104,7 +104,7 @@ def _mapped(process: str) -> list[str]:
     return list(files.values())
 
 
-def _leads_there(busy: BusyMounts, process: str, link: str, touch: bool) -> bool:
+def _link_is_on_mounts(busy: BusyMounts, process: str, link: str, touch: bool) -> bool:
     try:
         holder = mount_of(busy.table, os.readlink(link))
         if not touch or (holder is not None and is_network(holder.fstype)):
@@ -114,12 +114,12 @@ def _leads_there(busy: BusyMounts, process: str, link: str, touch: bool) -> bool
     except OSError:
         return False
     try:
-        return _is_there(busy, _mount_number(f"/proc/self/fdinfo/{descriptor}"), lambda: os.fstat(descriptor))
+        return _is_on_mounts(busy, _mount_number(f"/proc/self/fdinfo/{descriptor}"), lambda: os.fstat(descriptor))
     finally:
         os.close(descriptor)
 
 
-def _opens(busy: BusyMounts, process: str, touch: bool) -> bool:
+def _has_open_file(busy: BusyMounts, process: str, touch: bool) -> bool:
     try:
         files = os.listdir(f"/proc/{process}/fd")
     except OSError:
@@ -130,12 +130,12 @@ def _opens(busy: BusyMounts, process: str, touch: bool) -> bool:
             # Skip pipes and sockets.
             if os.readlink(link).startswith("/"):
                 mount = _mount_number(f"/proc/{process}/fdinfo/{number}")
-                if _is_there(busy, mount, partial(os.stat, link) if touch else None):
+                if _is_on_mounts(busy, mount, partial(os.stat, link) if touch else None):
                     return True
     return False
 
 
-def _is_there(busy: BusyMounts, mount: int, look: Callable[[], os.stat_result] | None) -> bool:
+def _is_on_mounts(busy: BusyMounts, mount: int, look: Callable[[], os.stat_result] | None) -> bool:
     if mount in busy.known or look is None or not busy.filesystems:
         return mount in busy.numbers
     device = look().st_dev

@@ -35,14 +35,14 @@ class MountTable:
         return self.process == _OURSELVES
 
     @property
-    def may_end(self) -> bool:
+    def may_kill_processes(self) -> bool:
         """Whether the namespace's processes may be killed to free its mounts: it is neither the agent's nor init's."""
         try:
             return not self.is_ours and self.namespace != os.readlink("/proc/1/ns/mnt")
         except OSError:
             return False
 
-    def follows(self, mount: Mount) -> bool:
+    def receives_unmount(self, mount: Mount) -> bool:
         """Return whether unmounting the original mount propagates to this copy."""
         return any(parent.number == mount.parent and parent.passes_on for parent in self.mounts)
 
@@ -51,7 +51,7 @@ class MountTable:
         return "" if self.is_ours else f" in the mount namespace of process {describe(int(self.process))}"
 
 
-def all_views() -> list[MountTable]:
+def all_mount_tables() -> list[MountTable]:
     """Return the agent's own mount table, followed by one for each root directory in each other namespace."""
     own = os.readlink("/proc/self/ns/mnt")
     views = [MountTable(_OURSELVES, own, tuple(read_mounts()))]
@@ -70,12 +70,12 @@ def all_views() -> list[MountTable]:
     return views
 
 
-def unmount_there(view: MountTable, directory: str) -> str:
+def unmount_in_namespace(view: MountTable, directory: str) -> str:
     """Unmount a directory in another namespace. Return an error message, or "" on success.
 
     This uses the system call directly, because a container may not have the umount command.
     """
-    said = patience.answer(lambda: _unmount_in(view.process, directory), _LIMIT_S)
+    said = patience.call_in_child(lambda: _unmount_in(view.process, directory), _LIMIT_S)
     return "the system call failed or timed out" if said is None else said
 
 

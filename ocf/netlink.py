@@ -113,7 +113,7 @@ class _Message(Protocol):
     def __setitem__(self, field: str, value: object) -> None: ...
 
 
-class _Conversation:
+class _RouteSocket:
     """A route netlink socket that handles one request at a time."""
 
     def __init__(self) -> None:
@@ -123,7 +123,7 @@ class _Conversation:
         self._marshal = MarshalRtnl()
         self._sequence = 0
 
-    def ask(self, kind: int, flags: int, message: Any) -> list[_Message]:  # noqa: ANN401
+    def request(self, kind: int, flags: int, message: Any) -> list[_Message]:  # noqa: ANN401
         """Send a request and return its replies. Raise OSError with the kernel's error code on failure."""
         header = message["header"]
         header["type"], header["flags"], header["pid"] = kind, flags | _REQUEST, 0
@@ -133,18 +133,18 @@ class _Conversation:
             message.reset()
             message.encode()
             self._socket.send(message.data)
-            answers = self._answers(flags)
+            answers = self._read_replies(flags)
             if answers is not None:
                 return answers
         raise OSError(errno.EINTR, "netlink dump was repeatedly interrupted by network changes")
 
-    def order(self, kind: int, body: bytes) -> None:
+    def request_encoded(self, kind: int, body: bytes) -> None:
         """Send an encoded request and wait for its acknowledgement. Raise OSError on failure."""
         self._sequence += 1
         self._socket.send(_HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | _ACK, self._sequence, 0) + body)
-        self._answers(_ACK)
+        self._read_replies(_ACK)
 
-    def _answers(self, flags: int) -> list[_Message] | None:
+    def _read_replies(self, flags: int) -> list[_Message] | None:
         """Return the replies to the last request, or None if a dump was interrupted and may be incomplete."""
         answers: list[_Message] = []
         whole = True
@@ -177,7 +177,7 @@ class Kernel:
                 if not os.path.isfile(os.path.join(netns.NETNS_RUN_DIR, namespace)):
                     raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
                 netns.setns(namespace, flags=0)  # the default flags create a missing namespace
-            self._kernel = _Conversation()
+            self._kernel = _RouteSocket()
         except OSError as error:
             refusal = NoSuchNamespace if namespace and error.errno in _NO_NAMESPACE else KernelRefused
             raise refusal(error.errno, f"network namespace {namespace}: {error.strerror}") from error
@@ -198,7 +198,7 @@ class Kernel:
         found = []
         question = ifaddrmsg()
         question["family"] = family
-        messages = self._kernel.ask(_GET_ADDRESS, _DUMP, question)
+        messages = self._kernel.request(_GET_ADDRESS, _DUMP, question)
         # The kernel lists IPv4 addresses oldest first, and IPv6 addresses newest first.
         newest_first = messages if family == socket.AF_INET6 else messages[::-1]
         oldest = {(message["index"], message["scope"]): message for message in newest_first}
@@ -211,7 +211,7 @@ class Kernel:
 
     def own_addresses(self) -> list[str]:
         """Return all IP addresses of the machine, IPv4 first, except those on the loopback interface."""
-        found = [each for each in self._kernel.ask(_GET_ADDRESS, _DUMP, ifaddrmsg()) if each["index"] != LOOPBACK]
+        found = [each for each in self._kernel.request(_GET_ADDRESS, _DUMP, ifaddrmsg()) if each["index"] != LOOPBACK]
         return [each.get_attr("IFA_LOCAL") or each.get_attr("IFA_ADDRESS") for each in found]
 
     def interface(self, name: str) -> KernelInterface | None:
@@ -219,7 +219,7 @@ class Kernel:
         question = ifinfmsg()
         question["attrs"] = [("IFLA_IFNAME" if len(name) <= _NAME_BYTES else "IFLA_ALT_IFNAME", name)]
         try:
-            return next((self._interface(link) for link in self._kernel.ask(_GET_LINK, 0, question)), None)
+            return next((self._interface(link) for link in self._kernel.request(_GET_LINK, 0, question)), None)
         except OSError as error:
             if error.errno in (errno.ENODEV, errno.EINVAL, errno.ERANGE):
                 return None
@@ -263,7 +263,7 @@ class Kernel:
             times = {"ifa_preferred": preferred_s, "ifa_valid": _FOREVER, "cstamp": 0, "tstamp": 0}
             attributes.append(("IFA_CACHEINFO", times))
         try:
-            self._kernel.ask(
+            self._kernel.request(
                 _NEW_ADDRESS, _ACK | _CREATE | _EXCLUSIVE, _address_message(interface.index, ip, prefix, attributes)
             )
         except OSError as error:
@@ -276,7 +276,7 @@ class Kernel:
         message = _address_message(address.index, address.ip, address.prefix, attributes)
         try:
             with self._promoting(address):
-                self._kernel.ask(_DELETE_ADDRESS, _ACK, message)
+                self._kernel.request(_DELETE_ADDRESS, _ACK, message)
         except OSError as error:
             if error.errno not in (errno.EADDRNOTAVAIL, errno.ENODEV):
                 raise KernelRefused(error.errno, f"{address.ip} on {address.interface}: {error.strerror}") from error
@@ -287,20 +287,20 @@ class Kernel:
         if ":" in address.ip:
             yield  # IPv6 has no secondary addresses
             return
-        with _alone():
+        with _namespace_lock():
             on = self._promotes(address.index)
             if not on:
-                self._kernel.order(_SET_LINK, _promotion_order(address.index, promote=True))
+                self._kernel.request_encoded(_SET_LINK, _promote_secondaries_request(address.index, promote=True))
             try:
                 yield
             finally:
                 if not on:
-                    self._kernel.order(_SET_LINK, _promotion_order(address.index, promote=False))
+                    self._kernel.request_encoded(_SET_LINK, _promote_secondaries_request(address.index, promote=False))
 
     def _promotes(self, index: int) -> bool:
         question = ifinfmsg()
         question["index"] = index
-        link = self._kernel.ask(_GET_LINK, 0, question)[0]
+        link = self._kernel.request(_GET_LINK, 0, question)[0]
         families = link.get_attr("IFLA_AF_SPEC")
         settings = families.get_attr("AF_INET") if families is not None else None
         return bool(settings and settings["promote_secondaries"])
@@ -310,13 +310,13 @@ class Kernel:
         order = ifinfmsg()
         order["index"], order["flags"], order["change"] = interface.index, _IFF_UP, _IFF_UP
         try:
-            self._kernel.ask(_NEW_LINK, _ACK, order)
+            self._kernel.request(_NEW_LINK, _ACK, order)
         except OSError as error:
             raise KernelRefused(error.errno, f"cannot bring up {interface.name}: {error.strerror}") from error
 
     def _name(self, index: int) -> str:
         if not self._names:
-            links = self._kernel.ask(_GET_LINK, _DUMP, ifinfmsg())
+            links = self._kernel.request(_GET_LINK, _DUMP, ifinfmsg())
             self._names = {link["index"]: str(link.get_attr("IFLA_IFNAME")) for link in links}
         return self._names.get(index, "")
 
@@ -353,7 +353,7 @@ class Kernel:
         empty = bytes(16 if family == socket.AF_INET6 else 4)
         question = rtmsg()
         question["family"] = family
-        for route in self._kernel.ask(_GET_ROUTE, _DUMP, question):
+        for route in self._kernel.request(_GET_ROUTE, _DUMP, question):
             index = route.get_attr("RTA_OIF")
             if index is None or route["type"] != _UNICAST or route.get_attr("RTA_TABLE") != _MAIN_TABLE:
                 continue
@@ -392,7 +392,7 @@ _PROMOTE_SECONDARIES = 20
 _NESTED = 0x8000
 
 
-def _promotion_order(index: int, *, promote: bool) -> bytes:
+def _promote_secondaries_request(index: int, *, promote: bool) -> bytes:
     """Build the body of an RTM_SETLINK message that sets promote_secondaries on an interface. See rtnetlink(7)."""
     value = _attribute(_PROMOTE_SECONDARIES, struct.pack("=I", promote))
     inet = _attribute(socket.AF_INET | _NESTED, _attribute(_INET_CONF | _NESTED, value))
@@ -400,7 +400,7 @@ def _promotion_order(index: int, *, promote: bool) -> bytes:
 
 
 @contextmanager
-def _alone() -> Iterator[None]:
+def _namespace_lock() -> Iterator[None]:
     """Lock the network namespace, so that one agent cannot reset promote_secondaries while another needs it."""
     descriptor = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:

@@ -18,7 +18,7 @@ from ocf.system_programs import run
 
 STATE = Path("/var/lib/nfs")
 HOST = re.compile(r"[\w:][\w.:-]*", re.ASCII)
-_HOLDING, _UNTOLD = "sm", "sm.bak"
+_HOLDING, _PENDING = "sm", "sm.bak"
 _BY_ADDRESS = "notify"
 """The directory that holds one sm-notify state directory per source address.
 
@@ -26,7 +26,7 @@ In statd's own directory, sm-notify would also remove the files of clients that 
 would not write them again.
 """
 _HOSTS = Path("/etc/hosts")
-_TOLD_AT_BOOT = Path("/run/sm-notify.pid")
+_SYSTEM_NOTIFY_PIDFILE = Path("/run/sm-notify.pid")
 
 
 def addresses_of(call: Call, parameter: str) -> list[str]:
@@ -38,63 +38,63 @@ def addresses_of(call: Call, parameter: str) -> list[str]:
     return found
 
 
-def own_directory() -> Path:
+def statd_directory() -> Path:
     """Return statd's state directory, which differs between distributions."""
     return STATE / "statd" if (STATE / "statd").is_dir() else STATE
 
 
-def hold_back() -> None:
+def defer_notification() -> None:
     """Queue the lock holders for notification and suppress the system's sm-notify. Call this before the server starts.
 
     The system's sm-notify would send from the node's own address and then discard the client list. If it found no
     clients, it would end the grace period. It does nothing if its pid file exists.
     """
-    keep()
-    for file in (own_directory() / _HOLDING).iterdir():
+    save_clients()
+    for file in (statd_directory() / _HOLDING).iterdir():
         file.unlink()
-    _TOLD_AT_BOOT.touch()
+    _SYSTEM_NOTIFY_PIDFILE.touch()
 
 
-def keep() -> None:
+def save_clients() -> None:
     """Save the list of lock holders. Call this before the server stops, because stopping clears statd's list."""
-    _copy_files(own_directory() / _HOLDING, own_directory() / _UNTOLD)
+    _copy_files(statd_directory() / _HOLDING, statd_directory() / _PENDING)
 
 
 def make_directories(directory: Path, owner: os.stat_result) -> None:
     """Create the directories for statd and sm-notify and set their owner, whose uid may differ between nodes."""
-    for name in (_HOLDING, _UNTOLD):
+    for name in (_HOLDING, _PENDING):
         (directory / name).mkdir(parents=True, exist_ok=True)
     (directory / "state").touch()
-    for path in (directory / _HOLDING, directory / _UNTOLD, directory / "state", *directory.glob("sm*/*")):
+    for path in (directory / _HOLDING, directory / _PENDING, directory / "state", *directory.glob("sm*/*")):
         os.chown(path, owner.st_uid, owner.st_gid)
 
 
 def owner() -> os.stat_result:
     """Return the stat result that identifies statd's user on this node. Raise AgentError if it is not installed."""
     try:
-        return (own_directory() / _HOLDING).stat()
+        return (statd_directory() / _HOLDING).stat()
     except FileNotFoundError:
         packages = "Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils"
-        fail(Exit.NOT_INSTALLED, f"{own_directory() / _HOLDING} does not exist. Install NFS ({packages})")
+        fail(Exit.NOT_INSTALLED, f"{statd_directory() / _HOLDING} does not exist. Install NFS ({packages})")
 
 
-def tell(addresses: Sequence[str], options: Sequence[str]) -> None:
+def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:
     """Start sm-notify for each source address, or for the node's own address if none is given."""
-    end_telling()
-    untold, user = own_directory() / _UNTOLD, owner()
+    stop_notification()
+    untold, user = statd_directory() / _PENDING, owner()
     directories = {address: STATE / _BY_ADDRESS / (address or "node") for address in addresses or [""]}
     for directory in directories.values():
         make_directories(directory, user)
         os.chown(directory, user.st_uid, user.st_gid)
-        _copy_files(untold, directory / _UNTOLD)
+        _copy_files(untold, directory / _PENDING)
     for file in untold.iterdir():
         file.unlink()
     for address, directory in directories.items():
         command = ["sm-notify", "-f", *options, "-P", str(directory)]
-        run(_from(address, directory, command) if address else command, "cannot notify the NFS clients")
+        run(_with_source_address(address, directory, command) if address else command, "cannot notify the NFS clients")
 
 
-def _from(address: str, directory: Path, command: Sequence[str]) -> list[str]:
+def _with_source_address(address: str, directory: Path, command: Sequence[str]) -> list[str]:
     """Return the sm-notify command for a source address.
 
     The program rejects an address without a host name, so it gets a private /etc/hosts in which the address is its own
@@ -110,17 +110,19 @@ def _from(address: str, directory: Path, command: Sequence[str]) -> list[str]:
     return ["unshare", "--mount", "--propagation", "slave", "sh", "-c", seeing, str(hosts), *command, "-v", address]
 
 
-def end_telling() -> None:
+def stop_notification() -> None:
     """Terminate sm-notify processes that are still retrying, because they keep the shared disk busy.
 
     The files of unreachable clients remain for the next start.
     """
-    found = [processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and _tells(int(name))]
+    found = [
+        processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and _is_our_notifier(int(name))
+    ]
     if left := processes.end([each for each in found if each is not None], [(SIGTERM, 2.0), (SIGKILL, 5.0)]):
         fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
 
 
-def _tells(pid: int) -> bool:
+def _is_our_notifier(pid: int) -> bool:
     try:
         is_program = processes.program_of(pid).endswith("/sm-notify")
         return is_program and bytes(STATE / _BY_ADDRESS) in Path(f"/proc/{pid}/cmdline").read_bytes()
@@ -136,11 +138,11 @@ def _copy_files(source: Path, target: Path) -> None:
         except FileNotFoundError:  # statd has just removed the client
             continue
         os.chown(target / file.name, user.st_uid, user.st_gid)
-        _to_disk(target / file.name)
-    _to_disk(target)
+        _fsync(target / file.name)
+    _fsync(target)
 
 
-def _to_disk(path: Path) -> None:
+def _fsync(path: Path) -> None:
     handle = os.open(path, os.O_RDONLY)
     try:
         os.fsync(handle)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ocf import agent, nfs_clients
 from ocf.agent import Action, Agent, Call, Exit, Parameter
-from ocf.shell_words import words_of
+from ocf.shell_words import split_parameter
 from ocf.state_file import read_state, write_state
 
 
@@ -18,18 +18,18 @@ def _state(call: Call) -> Path:
 
 def _validate(call: Call) -> None:
     nfs_clients.addresses_of(call, "source_host")
-    words_of(call, "notify_args")
+    split_parameter(call, "notify_args")
 
 
 def _start(call: Call) -> Exit:
     if _monitor(call) != Exit.OK:
-        nfs_clients.tell(nfs_clients.addresses_of(call, "source_host"), words_of(call, "notify_args"))
+        nfs_clients.notify_clients(nfs_clients.addresses_of(call, "source_host"), split_parameter(call, "notify_args"))
         write_state(_state(call), "")
     return Exit.OK
 
 
 def _stop(call: Call) -> Exit:
-    nfs_clients.end_telling()
+    nfs_clients.stop_notification()
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 

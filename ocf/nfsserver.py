@@ -120,13 +120,13 @@ def _start(call: Call) -> Exit:
     _stop_units()  # running units have the node's local state directory open
     if call.text("nfs_shared_infodir") and not _is_bound(call):
         _bind(Path(call.text("nfs_shared_infodir")))
-    nfs_clients.hold_back()
+    nfs_clients.defer_notification()
     _write_drop_ins(call.text("nfs_server_scope"))
     run(["systemctl", "start", _SERVER], "cannot start the NFS server")
     if not call.flag("nfs_no_notify"):
         retry = call.text("nfs_smnotify_retry_time")
         options = [*(["-d"] if call.flag("nfs_notify_foreground") else []), *(["-m", retry] if retry else [])]
-        nfs_clients.tell(nfs_clients.addresses_of(call, "nfs_ip"), options)
+        nfs_clients.notify_clients(nfs_clients.addresses_of(call, "nfs_ip"), options)
     return _monitor(call)
 
 
@@ -134,7 +134,7 @@ def _bind(shared: Path) -> None:
     owner = nfs_clients.owner()
     try:
         (shared / "v4recovery").mkdir(parents=True, exist_ok=True)
-        nfs_clients.make_directories(shared / nfs_clients.own_directory().relative_to(STATE), owner)
+        nfs_clients.make_directories(shared / nfs_clients.statd_directory().relative_to(STATE), owner)
         (shared / "rmtab").touch()
         (shared / "etab").write_bytes(b"")  # the exportfs resources recreate the exports
     except OSError as error:
@@ -179,10 +179,10 @@ def _stop(call: Call) -> Exit:
     if not _is_installed() or _cannot_have_started(call):
         return Exit.OK
     try:
-        nfs_clients.keep()
+        nfs_clients.save_clients()
     except OSError as error:  # a failed disk must not prevent the stop
         sys.stderr.write(f"cannot save the list of NFS clients that hold locks: {error}\n")
-    nfs_clients.end_telling()
+    nfs_clients.stop_notification()
     _stop_units()
     if call.text("nfs_shared_infodir") and _is_covered():
         run(["umount", str(STATE)], f"cannot unmount {STATE}")

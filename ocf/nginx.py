@@ -13,9 +13,9 @@ from pathlib import Path
 from ocf import agent, processes, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.page_check import Check, check_url, expression, read_check
-from ocf.shell_words import words_of
+from ocf.shell_words import split_parameter
 from ocf.system_programs import run
-from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
+from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 
 _PROGRAMS = ("/usr/sbin/nginx", "/usr/local/sbin/nginx", "/usr/local/nginx/sbin/nginx")
 _PIDFILE = re.compile(r"(?:^|[;\s])pid\s+([^;]+);", re.MULTILINE)
@@ -26,7 +26,7 @@ _STATUS_PAGE = "/nginx_status"
 
 def _arguments(call: Call, extra: str = "") -> list[str]:
     """Return nginx's command-line arguments. `extra` is merged into the user's -g option, since only one is allowed."""
-    options = words_of(call, "options")
+    options = split_parameter(call, "options")
     if "-g" in options[:-1]:
         where = options.index("-g")
         extra = f"{options[where + 1]} {extra}"
@@ -38,7 +38,7 @@ def _arguments(call: Call, extra: str = "") -> list[str]:
 def _named_pidfile(call: Call, program: str) -> str:
     """Return the pid file that the configuration or options set, or "". Raise AgentError if they are invalid."""
     text = run([program, *_arguments(call), "-T"], "invalid nginx configuration")
-    found = _PIDFILE.search(" ".join(words_of(call, "options"))) or _PIDFILE.search(_COMMENT.sub("", text))
+    found = _PIDFILE.search(" ".join(split_parameter(call, "options"))) or _PIDFILE.search(_COMMENT.sub("", text))
     name = found[1].strip().strip("\"'") if found else ""
     if not name or name.startswith("/"):
         return name
@@ -72,7 +72,7 @@ def _validate(call: Call) -> None:
         check_url(name, call.text(name))
     for name in ("status10regex", "test20regex"):
         expression(call.text(name))
-    words_of(call, "options")
+    split_parameter(call, "options")
 
 
 def _check(call: Call, found: RunningServer) -> None:
@@ -80,17 +80,17 @@ def _check(call: Call, found: RunningServer) -> None:
     if call.check_level >= 30:
         _run_command(call)
     elif call.check_level >= 20 and (file := call.text("test20conffile")):
-        read_check(Path(file), call.text("test20name"), base_of(call, found)).run(PAGE_S)
+        read_check(Path(file), call.text("test20name"), base_url(call, found)).run(PAGE_S)
     elif call.check_level >= 20:
-        _look_at(call, found, call.text("test20url"), call.text("test20regex"))
+        _check_page(call, found, call.text("test20url"), call.text("test20regex"))
     elif call.check_level >= 10:
-        _look_at(call, found, call.text("status10url") or _STATUS_PAGE, call.text("status10regex"))
+        _check_page(call, found, call.text("status10url") or _STATUS_PAGE, call.text("status10regex"))
 
 
-def _look_at(call: Call, found: RunningServer, url: str, match: str) -> None:
+def _check_page(call: Call, found: RunningServer, url: str, match: str) -> None:
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 20 needs test20url and test20regex, or test20conffile")
-    Check(base_of(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
+    Check(base_url(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
 
 
 def _run_command(call: Call) -> None:

@@ -13,7 +13,7 @@ _READ_BYTES = 65536
 
 
 @dataclass(frozen=True, slots=True)
-class CommandEnded:
+class CommandExit:
     """The exit status and output of a command."""
 
     code: int | None
@@ -22,7 +22,7 @@ class CommandEnded:
     """Standard output and standard error, combined."""
 
 
-def answer(question: Callable[[], str], limit_s: float) -> str | None:
+def call_in_child(question: Callable[[], str], limit_s: float) -> str | None:
     """Call a function in a child process and return its result, or None if it times out or raises OSError.
 
     A child that hangs is killed but not waited for, so that even an unkillable child cannot block the caller.
@@ -30,7 +30,7 @@ def answer(question: Callable[[], str], limit_s: float) -> str | None:
     reader, writer = os.pipe()
     child = os.fork()
     if child == 0:
-        _tell(question, reader, writer)
+        _run_child(question, reader, writer)
     os.close(writer)
     try:
         data = _read_all(reader, time.monotonic() + limit_s)
@@ -44,7 +44,7 @@ def answer(question: Callable[[], str], limit_s: float) -> str | None:
     return data[1:].decode("utf-8", "surrogateescape") if data else None
 
 
-def run(command: Sequence[str], limit_s: float) -> CommandEnded:
+def run(command: Sequence[str], limit_s: float) -> CommandExit:
     """Run a command with a timeout. Raise FileNotFoundError if it is not installed."""
     with contextlib.ExitStack() as stack:
         process = subprocess.Popen(
@@ -56,11 +56,11 @@ def run(command: Sequence[str], limit_s: float) -> CommandEnded:
         if data is None:
             process.kill()
             process.poll()
-            return CommandEnded(None, "")
-        return CommandEnded(process.wait(), data.decode("utf-8", "replace"))
+            return CommandExit(None, "")
+        return CommandExit(process.wait(), data.decode("utf-8", "replace"))
 
 
-def _tell(question: Callable[[], str], reader: int, writer: int) -> None:
+def _run_child(question: Callable[[], str], reader: int, writer: int) -> None:
     """In the child process, call the function, write its result to the pipe and exit.
 
     The standard streams are released first, so that their readers do not wait for a hung child.

@@ -22,7 +22,7 @@ _TOOL = "attrd_updater"
 _UNITS_S = {"us": 1e-6, "ms": 1e-3, "msec": 1e-3, "": 1.0, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0,
             "hr": 3600.0}  # fmt: skip
 _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
-_LEAVE_BY = re.compile(r"(?:^|\s)-[IS]\s*(\S+)")
+_SOURCE_OPTION = re.compile(r"(?:^|\s)-[IS]\s*(\S+)")
 _ATTEMPTS_MAX = 100
 _TIMEOUT_S = 2.0
 """The reply timeout that replaces a configured timeout of 0, within which no reply could arrive."""
@@ -81,7 +81,7 @@ def _hosts(call: Call) -> list[str]:
 
 def _source(call: Call) -> str:
     """Return the source address or interface that -I (ping) or -S (fping) specifies in `options`."""
-    found = _LEAVE_BY.search(call.text("options"))
+    found = _SOURCE_OPTION.search(call.text("options"))
     return found[1] if found else ""
 
 
@@ -103,7 +103,7 @@ def _reached(call: Call) -> list[str]:
     addresses = look_up(_hosts(call), patience.timeout_s)
     asked = [(host, target) for host, targets in addresses.items() for target in targets][: icmp.TARGETS_MAX]
     try:
-        answered = icmp.answering([target for _, target in asked], patience, _source(call))
+        answered = icmp.ping_targets([target for _, target in asked], patience, _source(call))
     except PermissionError:
         fail(Exit.PERMISSION, "cannot send ICMP: the process may open neither ping sockets nor raw sockets")
     except OSError as error:

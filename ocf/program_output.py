@@ -14,7 +14,7 @@ _LAST_READS = 16
 """The number of reads after the program exits: enough to drain a pipe, but bounded in case a daemon keeps writing."""
 
 
-def until_its_end(process: "subprocess.Popen[bytes]", given: bytes, limit_s: float, most: int = 0) -> list[bytes]:
+def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: float, most: int = 0) -> list[bytes]:
     """Send input to a process, wait for it to exit, and return the data from its stdout and stderr pipes.
 
     If `most` is not 0, only the last `most` bytes of each pipe are kept. Raise subprocess.TimeoutExpired on timeout.
@@ -41,19 +41,19 @@ def until_its_end(process: "subprocess.Popen[bytes]", given: bytes, limit_s: flo
             if not ready:
                 raise subprocess.TimeoutExpired(process.args, limit_s)
             for number in ready:
-                if number != end and not _take(number, outputs[number], most):
+                if number != end and not _read_available(number, outputs[number], most):
                     poller.unregister(number)
     finally:
         os.close(end)
     process.wait()
     for number, kept in outputs.items():
         for _ in range(_LAST_READS):
-            if not _take(number, kept, most):
+            if not _read_available(number, kept, most):
                 break
     return [bytes(kept) for kept in outputs.values()]
 
 
-def _take(number: int, kept: bytearray, most: int) -> bool:
+def _read_available(number: int, kept: bytearray, most: int) -> bool:
     """Append available data from a pipe to `kept`. Return False if the pipe is empty or closed."""
     try:
         data = os.read(number, _READ_BYTES)

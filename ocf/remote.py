@@ -6,7 +6,7 @@ from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 
 _PORT_MAX = 65535
-_OF_CONTROLLER = ("start", "stop", "monitor", "migrate_to", "migrate_from", "reload", "reload-agent")
+_CONTROLLER_ACTIONS = ("start", "stop", "monitor", "migrate_to", "migrate_from", "reload", "reload-agent")
 
 
 def _validate(call: Call) -> None:
@@ -48,7 +48,7 @@ AGENT = Agent(
         Action("meta-data", 5),
         Action("validate-all", 20),
     ),
-    handlers=dict.fromkeys(_OF_CONTROLLER, _refuse),
+    handlers=dict.fromkeys(_CONTROLLER_ACTIONS, _refuse),
     validate=_validate,
 )
 

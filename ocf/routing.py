@@ -14,7 +14,7 @@ _PROTOCOL = "18"
 _VERBS = ("add", "append", "prepend")
 _PREFERENCE = ("preference", "priority", "pref", "prio", "order")
 _IPV6 = re.compile(r"[0-9a-f.]*:[0-9a-f.]*:[0-9a-f:.]*(/\d+)?", re.IGNORECASE)
-_THERE = ("File exists",)
+_ALREADY_EXISTS = ("File exists",)
 _REFUSED = ("not permitted", "Permission denied")
 """The errors that make a removal fail. Any other error means that the entry does not exist."""
 
@@ -71,12 +71,12 @@ def _add(call: Call) -> Exit:
     for command in _commands(call):
         recorded = _recorded(call)
         if command in recorded:
-            iproute.change(*command, harmless=_THERE)
+            iproute.change(*command, harmless=_ALREADY_EXISTS)
             continue
         _record(call, [*recorded, command])  # first, in case the agent is killed
         is_ours = False
         try:
-            is_ours = iproute.change(*command, harmless=_THERE) or ("protocol", _PROTOCOL) in pairwise(command)
+            is_ours = iproute.change(*command, harmless=_ALREADY_EXISTS) or ("protocol", _PROTOCOL) in pairwise(command)
         finally:
             if not is_ours:
                 _record(call, recorded)

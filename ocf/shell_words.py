@@ -5,7 +5,7 @@ import shlex
 from ocf.agent import Call, Exit, fail
 
 
-def words_of(call: Call, name: str) -> list[str]:
+def split_parameter(call: Call, name: str) -> list[str]:
     """Split a parameter into command-line arguments. Raise AgentError for an unmatched quote."""
     try:
         return shlex.split(call.text(name))

@@ -4,7 +4,7 @@ import subprocess
 from collections.abc import Sequence
 
 from ocf.agent import Exit, fail
-from ocf.program_output import until_its_end
+from ocf.program_output import read_until_exit
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _PROGRAM_S = 600.0
@@ -29,17 +29,17 @@ def run(command: Sequence[str], wrong: str) -> str:
         fail(Exit.NOT_INSTALLED, f"{command[0]}: {error.strerror}")
     with process:
         try:
-            text = until_its_end(process, b"", _PROGRAM_S)[0].decode(errors="replace")
+            text = read_until_exit(process, b"", _PROGRAM_S)[0].decode(errors="replace")
         except subprocess.TimeoutExpired:
             process.kill()
             fail(Exit.GENERIC, f"{wrong}: timed out after {_PROGRAM_S:g} s")
     code = process.returncode
     if code:
-        fail(Exit.GENERIC, f"{wrong}: {_complaint(text) or f'exit code {code}'}")
+        fail(Exit.GENERIC, f"{wrong}: {_error_line(text) or f'exit code {code}'}")
     return text
 
 
-def _complaint(text: str) -> str:
+def _error_line(text: str) -> str:
     """Extract the most informative error line from a program's output.
 
     Web servers append a summary to their errors, and Apache splits an error over two lines.

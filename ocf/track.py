@@ -23,24 +23,24 @@ from pathlib import Path
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.cluster_tool import call_tool
-from ocf.program_output import until_its_end
+from ocf.program_output import read_until_exit
 from ocf.state_file import read_state, write_state
 from ocf.system_programs import SYSTEM_PATH
 
 _TOOL = "attrd_updater"
 _KINDS = ("script", "interface", "process", "file")
 _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
-_TELL_AGAIN_S = 60
+_REFRESH_S = 60
 """The interval for rewriting an unchanged attribute, in case it was deleted. Writing costs far more than a check."""
 _SCRIPT_USER = "keepalived_script"
-_SAID_BYTES = 400
+_OUTPUT_BYTES = 400
 _NAME_BYTES = 15
 _SIOCGIFFLAGS, _UP_AND_RUNNING = 0x8913, 0x41
 _MATCHES = ("", "exact", "partial", "initial")
 
 
 @dataclass(frozen=True, slots=True)
-class _Memory:
+class _CheckState:
     value: int
     against: int
     """The number of consecutive checks that have contradicted `value`."""
@@ -60,7 +60,7 @@ def _script(call: Call) -> str:
         return f"cannot run the script: {error.strerror}"
     with process:
         try:
-            said = until_its_end(process, b"", call.number("timeout"), _SAID_BYTES)[0].decode(errors="replace")
+            said = read_until_exit(process, b"", call.number("timeout"), _OUTPUT_BYTES)[0].decode(errors="replace")
         except subprocess.TimeoutExpired:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
@@ -69,7 +69,7 @@ def _script(call: Call) -> str:
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
-    user = pwd.getpwnam(call.text("user")) if call.text("user") else _usual_user()
+    user = pwd.getpwnam(call.text("user")) if call.text("user") else _default_user()
     group = grp.getgrnam(call.text("group")).gr_gid if call.text("group") else user.pw_gid
     other = user.pw_uid != os.geteuid() or bool(call.text("group"))
     return subprocess.Popen(
@@ -86,7 +86,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
     )
 
 
-def _usual_user() -> pwd.struct_passwd:
+def _default_user() -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(_SCRIPT_USER)
     except KeyError:
@@ -142,7 +142,7 @@ def _number_in_file(call: Call) -> int:
 # Agent actions
 
 
-def _look(call: Call, before: _Memory | None) -> _Memory:
+def _run_check(call: Call, before: _CheckState | None) -> _CheckState:
     if call.text("file"):
         value, wrong, needed = _number_in_file(call) * call.number("multiplier"), "", 1
     else:
@@ -155,12 +155,12 @@ def _look(call: Call, before: _Memory | None) -> _Memory:
     # Do not log the script's arguments, which may contain a password.
     what = shlex.split(call.text("script"))[0] if call.text("script") else next(filter(None, map(call.text, _KINDS)))
     sys.stderr.write(f"{call.text('name')} is {value}: {what}{f': {wrong}' if wrong else ''}\n")
-    return _Memory(value, 0, -1)
+    return _CheckState(value, 0, -1)
 
 
-def _tell(call: Call, memory: _Memory) -> Exit:
+def _publish(call: Call, memory: _CheckState) -> Exit:
     """Write the node attribute if it is due, and save the state. A failed write is retried by the next monitor."""
-    if memory.told_at < 0 or time.monotonic() - memory.told_at > _TELL_AGAIN_S:
+    if memory.told_at < 0 or time.monotonic() - memory.told_at > _REFRESH_S:
         if wrong := call_tool(_TOOL, "--name", call.text("name"), f"--update={memory.value}"):
             sys.stderr.write(f"{wrong}\n")
         memory = replace(memory, told_at=-1 if wrong else time.monotonic())
@@ -172,10 +172,10 @@ def _state(call: Call) -> Path:
     return call.state_directory / f"track-{call.instance}.state"
 
 
-def _remembered(text: str) -> _Memory | None:
+def _parse_state(text: str) -> _CheckState | None:
     try:
         value, against, told_at = text.split()
-        return _Memory(int(value), int(against), float(told_at))
+        return _CheckState(int(value), int(against), float(told_at))
     except ValueError:
         return None
 
@@ -200,7 +200,7 @@ def _validate(call: Call) -> None:
 
 
 def _start(call: Call) -> Exit:
-    return _tell(call, _look(call, _Memory(0, 0, -1) if call.flag("init_fail") else None))
+    return _publish(call, _run_check(call, _CheckState(0, 0, -1) if call.flag("init_fail") else None))
 
 
 def _stop(call: Call) -> Exit:
@@ -215,11 +215,11 @@ def _monitor(call: Call) -> Exit:
     text = read_state(_state(call))
     if text is None:
         return Exit.NOT_RUNNING
-    before = _remembered(text)
+    before = _parse_state(text)
     if not call.is_probe:
-        return _tell(call, _look(call, before))
+        return _publish(call, _run_check(call, before))
     # A node that rejoins has lost its attributes. The scheduler run after this probe needs them.
-    return Exit.OK if before is None else _tell(call, replace(before, told_at=-1))
+    return Exit.OK if before is None else _publish(call, replace(before, told_at=-1))
 
 
 AGENT = Agent(

@@ -21,8 +21,8 @@ from ocf.agent import Exit, fail
 from ocf.machine_mounts import is_mounted_at_boot, is_system_mount
 from ocf.mount_identity import WantedMount, is_surely_other
 from ocf.mount_sources import is_network
-from ocf.mount_users import BusyMounts, lives, parent_of, signal_all, users_of
-from ocf.mount_views import MountTable, all_views, describe, unmount_there
+from ocf.mount_users import BusyMounts, is_alive, parent_of, signal_all, users_of
+from ocf.mount_views import MountTable, all_mount_tables, describe, unmount_in_namespace
 from ocf.mounts import Mount, is_within, mounted_at, mounted_below, read_mounts
 
 _ROUND_S = 1.0
@@ -33,7 +33,7 @@ _INVALID = os.strerror(errno.EINVAL)
 
 
 @dataclass(frozen=True, slots=True)
-class Claim:
+class OwnedMounts:
     """The set of mounts that belong to a resource."""
 
     directory: str
@@ -61,27 +61,27 @@ class Deadlines:
     end: float
 
 
-def claim_of(directory: str, wanted: WantedMount, part: str | None) -> Claim | None:
+def find_owned_mounts(directory: str, wanted: WantedMount, part: str | None) -> OwnedMounts | None:
     """Return the mounts that a stop must remove, or None if there are none.
 
     `part` is the subtree of the filesystem that the resource mounts, or None if it is unknown.
     """
-    views = all_views()
+    views = all_mount_tables()
     ours = views[0].mounts
     here = [each for each in ours if each.directory == directory and not is_surely_other(each, wanted, ours)]
     top = mounted_at(ours, directory)
     if here:
         mount = top if top is not None and top in here else here[-1]
-        return Claim(directory, mount, _is_ours_alone(mount, directory, wanted, ours))
+        return OwnedMounts(directory, mount, _is_ours_alone(mount, directory, wanted, ours))
     numbers = None if wanted.bind or part is None else devices.numbers_of(wanted.device, search=True)
     if not numbers:
         return None
-    left = [each for view in views for each in view.mounts if numbers & (devices.numbers_shown(each) or frozenset())]
+    left = [each for view in views for each in view.mounts if numbers & (devices.numbers_of_mount(each) or frozenset())]
     for mount in left:
         if is_within(mount.root, part or "/") and _is_ours_alone(mount, directory, wanted, ours):
-            return Claim(directory, mount, whole=True)
+            return OwnedMounts(directory, mount, whole=True)
     active = None if left else devices.active(numbers, wanted.fstype)
-    return Claim(directory, _detached(active, directory, wanted.fstype), whole=True) if active else None
+    return OwnedMounts(directory, _detached(active, directory, wanted.fstype), whole=True) if active else None
 
 
 def _detached(device: str, directory: str, fstype: str) -> Mount:
@@ -101,12 +101,12 @@ def _is_ours_alone(mount: Mount, directory: str, wanted: WantedMount, ours: Sequ
 class Unmounting:
     """One stop operation, which tracks the processes already signalled and the unresponsive file servers."""
 
-    def __init__(self, claim: Claim, wanted: WantedMount, limits: Deadlines, *, may_kill: bool) -> None:
+    def __init__(self, claim: OwnedMounts, wanted: WantedMount, limits: Deadlines, *, may_kill: bool) -> None:
         self._claim = claim
         self._wanted = wanted
         self._limits = limits
         self._may_kill = may_kill
-        self._asked: set[int] = set()
+        self._signalled: set[int] = set()
         self._dead: dict[tuple[int, int], bool] = {}
         self._stuck: set[str] = set()
         """Mount namespaces whose copies cannot be unmounted, because they are locked or hidden by another mount."""
@@ -122,34 +122,34 @@ class Unmounting:
             if time.monotonic() >= self._limits.end:
                 fail(Exit.GENERIC, reason + self._in_use_by(busy, users))
             if self._may_kill:
-                self._end(users)
+                self._signal_users(users)
             self._wait(users)
 
     def _attempt(self) -> str:
         """Try once to remove all the resource's mounts. Return the first error, or "" on success."""
-        if reason := self._unmount_others(all_views()):
+        if reason := self._unmount_others(all_mount_tables()):
             return reason
-        ours = all_views()[0]
-        while mount := next((each for each in ours.mounts if self._is_home(each)), None):
+        ours = all_mount_tables()[0]
+        while mount := next((each for each in ours.mounts if self._is_main_mount(each)), None):
             if reason := self._unmount(ours, mount):
                 return reason
-            ours = all_views()[0]
+            ours = all_mount_tables()[0]
         # Verify that the unmount has propagated to the copies.
-        return self._unmount_others(all_views()) or self._still_active()
+        return self._unmount_others(all_mount_tables()) or self._still_active()
 
     def _unmount_others(self, views: list[MountTable]) -> str:
         """Remove all mounts except the main one and the copies that it propagates to. Return the first error, or ""."""
-        at_home = any(self._is_home(mount) for mount in views[0].mounts)
+        at_home = any(self._is_main_mount(mount) for mount in views[0].mounts)
         reasons = [
             self._unmount(view, mount)
             for view in views
             for mount in reversed(view.mounts)
             if self._claim.covers(view, mount)
-            and not (self._is_home(mount) if view.is_ours else at_home and view.follows(mount))
+            and not (self._is_main_mount(mount) if view.is_ours else at_home and view.receives_unmount(mount))
         ]
         return next(filter(None, reasons), "")
 
-    def _is_home(self, mount: Mount) -> bool:
+    def _is_main_mount(self, mount: Mount) -> bool:
         return mount.directory == self._claim.directory and mount.filesystem == self._claim.mount.filesystem
 
     def _unmount(self, view: MountTable, mount: Mount) -> str:
@@ -158,10 +158,10 @@ class Unmounting:
             top = mounted_at(view.mounts, each.directory)
             if each is mount and top is not None and top.filesystem != mount.filesystem:
                 return f"{mount.source} is still mounted on {mount.directory}{view}, below {top.source}"
-            reason = self._umount(each) if view.is_ours else unmount_there(view, each.directory)
+            reason = self._umount(each) if view.is_ours else unmount_in_namespace(view, each.directory)
             # The mount may have disappeared through propagation, or with the last process of its namespace.
-            if reason and each.number in _numbers(all_views()):
-                if reason == _INVALID and view.may_end:
+            if reason and each.number in _numbers(all_mount_tables()):
+                if reason == _INVALID and view.may_kill_processes:
                     self._stuck.add(view.namespace)
                 return f"{each.directory}{view} could not be unmounted: {reason}"
         return ""
@@ -189,7 +189,7 @@ class Unmounting:
         """
         if mount.filesystem not in self._dead:
             limit = min(_SERVER_ANSWERS_S, max(_ROUND_S, (self._limits.kill - time.monotonic()) / 2))
-            said = patience.answer(lambda: str(os.statvfs(mount.directory).f_bsize), limit)
+            said = patience.call_in_child(lambda: str(os.statvfs(mount.directory).f_bsize), limit)
             self._dead[mount.filesystem] = said is None
         return self._dead[mount.filesystem]
 
@@ -205,18 +205,18 @@ class Unmounting:
         return f"{device} is still in use although it is no longer mounted" if device else ""
 
     def _numbers(self) -> frozenset[devices.Number]:
-        return devices.numbers_shown(self._claim.mount) or frozenset()
+        return devices.numbers_of_mount(self._claim.mount) or frozenset()
 
     def _shared(self) -> bool:
         """Return whether the filesystem has mounts that do not belong to the resource."""
         return any(
             mount.filesystem == self._claim.mount.filesystem and not self._claim.covers(view, mount)
-            for view in all_views()
+            for view in all_mount_tables()
             for mount in view.mounts
         )
 
     def _busy(self) -> BusyMounts:
-        views = all_views()
+        views = all_mount_tables()
         alone = self._claim.whole and not self._shared()
         return BusyMounts(
             numbers=frozenset(
@@ -232,7 +232,7 @@ class Unmounting:
             table=views[0].mounts,
         )
 
-    def _end(self, users: list[int]) -> None:
+    def _signal_users(self, users: list[int]) -> None:
         """Send SIGTERM once to each process, or SIGKILL once half of the timeout has passed.
 
         Children that a process starts after receiving SIGTERM are part of its shutdown, so they get no SIGTERM.
@@ -241,8 +241,8 @@ class Unmounting:
             number, chosen = signal.SIGKILL, users
         else:
             number = signal.SIGTERM
-            chosen = [pid for pid in users if pid not in self._asked and parent_of(pid) not in self._asked]
-            self._asked.update(users)
+            chosen = [pid for pid in users if pid not in self._signalled and parent_of(pid) not in self._signalled]
+            self._signalled.update(users)
         if chosen:
             names = ", ".join(describe(pid) for pid in chosen)
             sys.stderr.write(f"sending {number.name} to processes that use {self._claim.directory}: {names}\n")
@@ -253,7 +253,7 @@ class Unmounting:
         deadline = min(time.monotonic() + _ROUND_S, self._limits.end)
         while time.monotonic() < deadline:
             time.sleep(_POLL_S)
-            if users and not any(lives(pid) for pid in users):
+            if users and not any(is_alive(pid) for pid in users):
                 return
 
     def _in_use_by(self, busy: BusyMounts, users: list[int]) -> str:
@@ -285,16 +285,16 @@ _LAYERS = ("lowerdir", "upperdir", "workdir")
 def holders_of(directories: Sequence[str], mounts: Sequence[Mount]) -> Iterator[str]:
     """Yield descriptions of the loop devices, swap files, overlays and NFS exports that use the directories."""
     for entry in Path("/sys/block").glob("loop*/loop/backing_file"):
-        if _is_there(_text(entry).strip().removesuffix(" (deleted)"), directories):
+        if _is_within_any(_text(entry).strip().removesuffix(" (deleted)"), directories):
             yield f"/dev/{entry.parts[-3]}"
     for line in _text(Path("/proc/swaps")).splitlines()[1:]:
-        if _is_there(line.split()[0], directories):
+        if _is_within_any(line.split()[0], directories):
             yield f"swap file {line.split()[0]}"
     for mount in mounts:
-        if mount.fstype == "overlay" and any(_is_there(layer, directories) for layer in _layers(mount.options)):
+        if mount.fstype == "overlay" and any(_is_within_any(layer, directories) for layer in _layers(mount.options)):
             yield f"the overlay on {mount.directory}"
     for line in _text(Path("/proc/fs/nfsd/exports")).splitlines():
-        if line.startswith("/") and _is_there(line.split()[0], directories):
+        if line.startswith("/") and _is_within_any(line.split()[0], directories):
             yield f"the NFS export of {line.split()[0]}"
 
 
@@ -305,7 +305,7 @@ def _layers(options: str) -> Iterator[str]:
             yield from value.split(":")
 
 
-def _is_there(path: str, directories: Sequence[str]) -> bool:
+def _is_within_any(path: str, directories: Sequence[str]) -> bool:
     return any(is_within(path, directory) for directory in directories)
 
 

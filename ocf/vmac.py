@@ -10,15 +10,15 @@ from ocf import agent, iproute
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.netlink import Kernel, KernelInterface
 from ocf.state_file import read_state, write_state
-from ocf.witnesses import Neighbour, Passage, passage
+from ocf.witnesses import MacProbeResult, Neighbour, probe_mac
 
 _MAC = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", re.IGNORECASE)
 _NAME = re.compile(r"[^\s/:]{1,15}")
 _NEIGHBOURS_MAX = 16
-_PATIENCE_S = 5.0
-_OWN = {"arp_ignore": "1", "accept_local": "1", "rp_filter": "2"}
+_PROBE_TIMEOUT_S = 5.0
+_MACVLAN_SETTINGS = {"arp_ignore": "1", "accept_local": "1", "rp_filter": "2"}
 """Sysctls for the macvlan interface. Replies use the parent's route, so strict rp_filter would drop requests."""
-_BELOW = {"arp_ignore": "1", "arp_announce": "2"}
+_PARENT_SETTINGS = {"arp_ignore": "1", "arp_announce": "2"}
 """Sysctls that stop the parent interface from using its own MAC address in ARP packets for the virtual IPs."""
 
 
@@ -72,7 +72,7 @@ def _setting(interface: str, name: str) -> Path:
     return Path("/proc/sys/net/ipv4/conf", interface, name)
 
 
-def _changed_below(call: Call) -> Path:
+def _parent_settings_file(call: Call) -> Path:
     """Return the file that lists the parent interface's sysctls that were changed from 0.
 
     All resources on the interface share the file. The last one to stop restores the settings.
@@ -88,49 +88,51 @@ def _start(call: Call) -> Exit:
     if _ours(call) is None:
         iproute.change("link", "add", "link", nic, "name", name, "address", _mac(call), "type", "macvlan")
     iproute.ip("link", "set", "dev", name, "addrgenmode", "none")  # fails harmlessly if IPv6 is disabled
-    for setting, value in _OWN.items():
+    for setting, value in _MACVLAN_SETTINGS.items():
         _setting(name, setting).write_text(value, encoding="ascii")
-    _set_below(call)
+    _configure_parent(call)
     iproute.change("link", "set", "dev", name, "up")
     if call.flag("check"):
         _check(call, below)
     return Exit.OK
 
 
-def _set_below(call: Call) -> None:
+def _configure_parent(call: Call) -> None:
     nic = call.text("nic")
-    unset = [name for name in _BELOW if _setting(nic, name).read_text(encoding="ascii").strip() == "0"]
+    unset = [name for name in _PARENT_SETTINGS if _setting(nic, name).read_text(encoding="ascii").strip() == "0"]
     if unset:
-        write_state(_changed_below(call), " ".join([*(read_state(_changed_below(call)) or "").split(), *unset]))
+        write_state(
+            _parent_settings_file(call), " ".join([*(read_state(_parent_settings_file(call)) or "").split(), *unset])
+        )
     for name in unset:
-        _setting(nic, name).write_text(_BELOW[name], encoding="ascii")
+        _setting(nic, name).write_text(_PARENT_SETTINGS[name], encoding="ascii")
 
 
 def _check(call: Call, below: KernelInterface) -> None:
     made = _ours(call)
     assert made is not None
     neighbours = _named_witnesses(call) or _known_neighbours(below.name)
-    found = passage(made, below, neighbours, min(_PATIENCE_S, call.limit_s / 2))
-    if found is Passage.SWALLOWED:
+    found = probe_mac(made, below, neighbours, min(_PROBE_TIMEOUT_S, call.limit_s / 2))
+    if found is MacProbeResult.SWALLOWED:
         fail(
             Exit.GENERIC,
             f"a switch drops frames from {_mac(call)}: neighbours reply only to the MAC address of "
             f"{below.name}. Allow the address on the switch (port security, forged transmits), or "
             "disable use_vmac",
         )
-    if found is Passage.UNKNOWN:
+    if found is MacProbeResult.UNKNOWN:
         sys.stderr.write(f"cannot verify that the network accepts {_mac(call)}: no neighbour replies on {below.name}\n")
 
 
 def _stop(call: Call) -> Exit:
     if _ours(call) is not None:
         iproute.change("link", "delete", "dev", call.text("name"), "type", "macvlan")
-    changed = read_state(_changed_below(call)) if _NAME.fullmatch(call.text("nic")) else None
+    changed = read_state(_parent_settings_file(call)) if _NAME.fullmatch(call.text("nic")) else None
     if changed is not None and f"@{call.text('nic')}:" not in iproute.ip("link", "show", "type", "macvlan").stdout:
         for name in changed.split():
             with contextlib.suppress(OSError):
                 _setting(call.text("nic"), name).write_text("0", encoding="ascii")
-        _changed_below(call).unlink(missing_ok=True)
+        _parent_settings_file(call).unlink(missing_ok=True)
     return Exit.OK
 
 
@@ -141,7 +143,7 @@ def _monitor(call: Call) -> Exit:
     if not found.up:
         fail(Exit.GENERIC, f"{found.name} is down")
     if not call.is_probe:
-        _set_below(call)  # another resource's stop may have reset the settings during this one's start
+        _configure_parent(call)  # another resource's stop may have reset the settings during this one's start
     return Exit.OK
 
 

@@ -25,7 +25,7 @@ from ocf.state_file import read_state, write_state
 from ocf.system_programs import run
 
 _FLAGS = re.compile(r"^flags:\s*([0-7]+)$", re.MULTILINE)
-_ASK_AGAIN_S = 0.1
+_POLL_S = 0.1
 _RESERVE_S = 1.0
 PAGE_S = 10.0
 """The timeout for fetching a page. With a longer one, the monitor itself would time out without an exit reason."""
@@ -68,16 +68,16 @@ class RunningServer:
 
 def running(call: Call, server: Server) -> RunningServer | None:
     """Return the resource's running server, even if it was started outside the cluster, or None."""
-    noted = _noted(call, server)
+    noted = _recorded_server(call, server)
     if noted is not None and processes.lives(noted.main):
         return noted
     ended = noted.main if noted is not None else None
-    if noted is not None and (found := _look(noted.pidfile, noted.program, ended)) is not None:
+    if noted is not None and (found := _server_from_pidfile(noted.pidfile, noted.program, ended)) is not None:
         return None if _is_other_server(call, server, found) else found  # restarted outside the cluster
     if not server.program:
         return None
     try:
-        found = _look(server.plan().pidfile, os.path.realpath(server.program), ended)
+        found = _server_from_pidfile(server.plan().pidfile, os.path.realpath(server.program), ended)
     except AgentError:
         return None  # it cannot have started without its configuration, which may be on an unmounted disk
     return None if found is None or _is_other_server(call, server, found) else found
@@ -105,43 +105,43 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
     found = running(call, server)
     if found is None:
         plan = server.plan()
-        other = _look(plan.pidfile, os.path.realpath(server.program))
+        other = _server_from_pidfile(plan.pidfile, os.path.realpath(server.program))
         if other is not None and _is_other_server(call, server, other) and processes.writer_of(plan.pidfile):
             fail(Exit.GENERIC, f"another {server.kind} server uses the pid file {plan.pidfile}. Configure another one")
-        _end_rest(call, server)
+        _terminate_workers(call, server)
         plan.pidfile.parent.mkdir(parents=True, exist_ok=True)
         # Remove a stale pid file. Apache refuses to start if any process has reused the pid.
         plan.pidfile.unlink(missing_ok=True)
         run(plan.command, "cannot start the web server")
-        while (found := _look(plan.pidfile, os.path.realpath(server.program))) is None:
+        while (found := _server_from_pidfile(plan.pidfile, os.path.realpath(server.program))) is None:
             if time.monotonic() > deadline:
                 fail(Exit.GENERIC, f"{server.program} was started but did not write its pid to {plan.pidfile}")
-            time.sleep(_ASK_AGAIN_S)
-    found = _note(call, server, found)
+            time.sleep(_POLL_S)
+    found = _record_server(call, server, found)
     while True:
         try:
             check(found)
-            _note_logs(call, server, found)
+            _record_logs(call, server, found)
             return Exit.OK
         except AgentError as error:
             if not processes.lives(found.main):
                 fail(Exit.GENERIC, f"{server.program} exited during startup. See its error log")
             if time.monotonic() > deadline or error.code != Exit.GENERIC:
                 raise
-        time.sleep(_ASK_AGAIN_S)
+        time.sleep(_POLL_S)
 
 
 def stop(call: Call, server: Server) -> Exit:
     """Stop the server and all its processes, allowing half of the timeout for current requests to finish."""
     found = running(call, server)
     if found is not None:
-        _note(call, server, found)
+        _record_server(call, server, found)
         steps = [(server.graceful, call.limit_s / 2), (SIGTERM, call.limit_s / 4), (SIGKILL, call.limit_s / 8)]
         if processes.end([found.main], steps):
             fail(Exit.GENERIC, f"process {found.main.pid} is still running after SIGKILL")
         if processes.pid_in(found.pidfile) == found.main.pid:
             found.pidfile.unlink(missing_ok=True)
-    _end_rest(call, server)
+    _terminate_workers(call, server)
     _state(call, server).unlink(missing_ok=True)
     _logs_state(call, server).unlink(missing_ok=True)
     return Exit.OK
@@ -151,12 +151,12 @@ def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) 
     """Check that the server is running and passes `check`, which raises AgentError on failure."""
     found = running(call, server)
     if found is None:
-        noted = _noted(call, server)
+        noted = _recorded_server(call, server)
         if noted is not None and not call.is_probe:
             fail(Exit.NOT_RUNNING, f"process {noted.main.pid} has exited")
         return Exit.NOT_RUNNING
     if not found.base:
-        found = _note(call, server, found)
+        found = _record_server(call, server, found)
     check(found)
     if not call.is_probe:
         _follow_rotation(call, server, found)
@@ -179,9 +179,9 @@ def _follow_rotation(call: Call, server: Server, found: RunningServer) -> None:
         processes.send(found.main, signal.SIGUSR1)
         deadline = time.monotonic() + call.limit_s / 4
         while not noted <= _logs(found) and time.monotonic() < deadline:
-            time.sleep(_ASK_AGAIN_S)
+            time.sleep(_POLL_S)
     if _logs(found) != noted:
-        _note_logs(call, server, found)
+        _record_logs(call, server, found)
 
 
 def _logs(found: RunningServer) -> set[str]:
@@ -195,7 +195,7 @@ def _logs(found: RunningServer) -> set[str]:
     return {name for name in names if name.isprintable()}
 
 
-def _note_logs(call: Call, server: Server, found: RunningServer) -> None:
+def _record_logs(call: Call, server: Server, found: RunningServer) -> None:
     write_state(_logs_state(call, server), "".join(f"{name}\n" for name in sorted(_logs(found))))
 
 
@@ -203,16 +203,16 @@ def _logs_state(call: Call, server: Server) -> Path:
     return _state(call, server).with_suffix(".logs")
 
 
-def answers(call: Call, found: RunningServer, path: str) -> None:
+def require_response(call: Call, found: RunningServer, path: str) -> None:
     """Raise AgentError unless the server sends an HTTP response. Any status code is accepted."""
-    base = base_of(call, found)
+    base = base_url(call, found)
     try:
         fetch(base + path, PAGE_S)
     except PageError as error:
         fail(Exit.GENERIC, f"{base}{path}: {error}")
 
 
-def base_of(call: Call, found: RunningServer) -> str:
+def base_url(call: Call, found: RunningServer) -> str:
     """Return the server's base URL, using the `port` parameter if it is set."""
     port = call.text("port")
     return f"http://127.0.0.1:{port}" if port and not found.base.endswith(f":{port}") else found.base
@@ -225,15 +225,15 @@ def find_program(call: Call, known: Sequence[str]) -> str:
     )
 
 
-def _look(pidfile: Path, program: str, ended: Process | None = None) -> RunningServer | None:
+def _server_from_pidfile(pidfile: Path, program: str, ended: Process | None = None) -> RunningServer | None:
     """Return the server that a pid file names, provided that the process runs the expected program."""
     main = processes.successor_in(pidfile, ended)
     return RunningServer(main, pidfile, program) if main and processes.program_of(main.pid) == program else None
 
 
-def _end_rest(call: Call, server: Server) -> None:
+def _terminate_workers(call: Call, server: Server) -> None:
     """Terminate worker processes that outlived the main process and would keep the port in use."""
-    noted = _noted(call, server)
+    noted = _recorded_server(call, server)
     if noted is None:
         return
     rest = processes.session_of(noted.main, lambda pid: processes.program_of(pid) == noted.program)
@@ -245,7 +245,7 @@ def _state(call: Call, server: Server) -> Path:
     return call.state_directory / f"{server.kind}-{call.instance}.state"
 
 
-def _note(call: Call, server: Server, found: RunningServer) -> RunningServer:
+def _record_server(call: Call, server: Server, found: RunningServer) -> RunningServer:
     """Record the running server and its listening address in the state file."""
     if not found.base:
         places = sorted(listeners(found.main.pid), key=lambda place: (place[1] != 80, place[1] == 443))
@@ -256,7 +256,7 @@ def _note(call: Call, server: Server, found: RunningServer) -> RunningServer:
     return found
 
 
-def _noted(call: Call, server: Server) -> RunningServer | None:
+def _recorded_server(call: Call, server: Server) -> RunningServer | None:
     lines = (read_state(_state(call, server)) or "").splitlines()
     main = processes.read_process(lines[0]) if len(lines) == 4 else None
     return RunningServer(main, Path(lines[1]), lines[2], lines[3]) if main is not None else None

@@ -17,7 +17,7 @@ from enum import Enum, auto
 from ocf import arp
 from ocf.netlink import KernelInterface
 
-_ASK_AGAIN_S = 0.2
+_RETRY_S = 0.2
 _SILENCE_S = 0.6
 """How long to wait for any reply before concluding that no neighbour is reachable."""
 _ALL_PROTOCOLS = 0x0003
@@ -27,7 +27,7 @@ _ICMPV6, _SOLICITATION, _ADVERTISEMENT = 58, 135, 136
 Neighbour = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
-class Passage(Enum):
+class MacProbeResult(Enum):
     """Whether the network delivers or drops frames from a MAC address."""
 
     CARRIED = auto()
@@ -36,7 +36,9 @@ class Passage(Enum):
     """No neighbour replied to either MAC address."""
 
 
-def passage(tried: KernelInterface, own: KernelInterface, neighbours: Sequence[Neighbour], limit_s: float) -> Passage:
+def probe_mac(
+    tried: KernelInterface, own: KernelInterface, neighbours: Sequence[Neighbour], limit_s: float
+) -> MacProbeResult:
     """Probe the neighbours from both interfaces, and return whether frames from `tried` are delivered.
 
     The interfaces must be on the same link. The switch has `limit_s` seconds to learn the address's new port.
@@ -46,16 +48,16 @@ def passage(tried: KernelInterface, own: KernelInterface, neighbours: Sequence[N
         while neighbours and time.monotonic() - began < (limit_s if is_anybody else _SILENCE_S):
             for neighbour in neighbours:
                 with contextlib.suppress(OSError):
-                    old.send(_question(own.mac, neighbour))
-                    new.send(_question(tried.mac, neighbour))
-            deadline = time.monotonic() + _ASK_AGAIN_S
+                    old.send(_probe_frame(own.mac, neighbour))
+                    new.send(_probe_frame(tried.mac, neighbour))
+            deadline = time.monotonic() + _RETRY_S
             while (left := deadline - time.monotonic()) > 0:
                 ready = select.select([new, old], [], [], left)[0]
                 if new in ready and _is_answer(new.recv(128), tried.mac):
-                    return Passage.CARRIED
+                    return MacProbeResult.CARRIED
                 if old in ready and _is_answer(old.recv(128), own.mac):
                     is_anybody = True
-    return Passage.SWALLOWED if is_anybody else Passage.UNKNOWN
+    return MacProbeResult.SWALLOWED if is_anybody else MacProbeResult.UNKNOWN
 
 
 def _listener(interface: KernelInterface) -> socket.socket:
@@ -64,7 +66,7 @@ def _listener(interface: KernelInterface) -> socket.socket:
     return listener
 
 
-def _question(mac: bytes, neighbour: Neighbour) -> bytes:
+def _probe_frame(mac: bytes, neighbour: Neighbour) -> bytes:
     """Build an ARP probe or neighbour solicitation that leaves the neighbour's existing cache entries unchanged."""
     if neighbour.version == 4:
         return arp.frame(1, mac, bytes(4), bytes(6), neighbour.packed)

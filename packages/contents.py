@@ -19,7 +19,7 @@ from importlib.metadata import Distribution, PackageNotFoundError, distribution
 from pathlib import Path
 from py_compile import PycInvalidationMode
 
-from host.commands import CARRIED_OUT, COMMANDS
+from host.commands import COMMANDS, WARM_TOOLS
 from host.placing import grammars, pages
 from host.placing.installation import OWN_GRAMMARS, SHARED
 from host.placing.system_files import mode_of, settings, units
@@ -156,7 +156,7 @@ def _copy_environment(files: Path) -> None:
                 continue
             (files / place).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(path, files / place)
-    for name in CARRIED_OUT:
+    for name in WARM_TOOLS:
         if (files / "bin" / name).read_bytes()[:4] != _ELF:
             compiler = "Debian: gcc libc6-dev; Fedora, RHEL, SUSE: gcc"
             sys.exit(f"run: a C compiler is needed ({compiler}), then remove {prefix}/.installed*")

@@ -13,7 +13,7 @@ from ipc import exit_codes
 from ipc.frames import READ_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.output import follow_rotation, reopen_output
 from ipc.version import VERSION
-from pengine.collector import paused_collector
+from pengine.collector import paused_gc
 from pengine.local_zone import local_zone
 from pengine.wire import WireError
 from pengine.worker import Worker
@@ -31,7 +31,7 @@ def main() -> int:
     while data := os.read(sys.stdin.fileno(), READ_BYTES):
         try:
             for payload in frames.feed(data):
-                with paused_collector():
+                with paused_gc():
                     answer = worker.handle(payload)
                     if answer is not None:
                         _write(encode_frame(answer))

@@ -13,13 +13,15 @@ import msgspec
 
 from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph, Synapse
 from pengine.resting.components import Component, Components
-from pengine.resting.resources import may_rest
+from pengine.resting.resources import may_skip_settled
 from pengine.run.working import Cluster, Node
 
-_OF_NODES = ("stonith", "do_shutdown")
+_NODE_TASKS = ("stonith", "do_shutdown")
 
 
-def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collection[Busy]) -> Graph:
+def without_in_flight_conflicts(
+    graph: Graph, cluster: Cluster, components: Components, busy: Collection[Busy]
+) -> Graph:
     """Return the graph without the actions that depend on the operations in `busy`."""
     if not busy:
         return graph
@@ -27,7 +29,7 @@ def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collect
     for one in busy:
         component = _component_of(one.resource, cluster, components)
         shares_room = cluster.options.placement_strategy != "default"  # an operation may be freeing capacity
-        if component is None or components.ambiguous or shares_room or not may_rest(cluster):
+        if component is None or components.ambiguous or shares_room or not may_skip_settled(cluster):
             return msgspec.structs.replace(graph, synapses=())
         held.add(component.name)
     nodes = {one.node for one in busy}
@@ -53,11 +55,11 @@ def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collect
 
 def _component_of(name: str, cluster: Cluster, components: Components) -> Component | None:
     """Return a resource's component. An implicit resource belongs to the component of its bundle or launcher."""
-    found = components.of(name)
+    found = components.containing(name)
     resource = cluster.by_id.get(name)
     if found is not None or resource is None or resource.removed:
         return found
-    return components.of((resource.launcher or resource).outermost().id)
+    return components.containing((resource.launcher or resource).outermost().id)
 
 
 def _launcher_of(node: Node) -> str | None:
@@ -75,7 +77,7 @@ def _waits(
     if action.resource is not None:
         component = _component_of(action.resource.id, cluster, components)
         return component is None or component.name in held
-    return action.kind != CRM_EVENT or action.task not in _OF_NODES or action.node_name in nodes
+    return action.kind != CRM_EVENT or action.task not in _NODE_TASKS or action.node_name in nodes
 
 
 def _without(synapses: tuple[Synapse, ...], waiting: list[int]) -> tuple[Synapse, ...]:

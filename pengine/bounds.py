@@ -19,7 +19,7 @@ more than a hundred million steps.
 """
 
 
-class BeyondBoundsError(CibError):
+class SchedulerLimitError(CibError):
     """The configuration exceeds a scheduler limit. `subject` names the offending object."""
 
     rc = exit_codes.CONFIG
@@ -32,14 +32,14 @@ class BeyondBoundsError(CibError):
 
 
 def check_instances(subject: str, name: str, number: int, nodes: int = 0) -> None:
-    """Raise `BeyondBoundsError` if a clone or bundle has too many instances."""
+    """Raise `SchedulerLimitError` if a clone or bundle has too many instances."""
     most = max(INSTANCES_MAX, nodes)
     if number > most:
-        raise BeyondBoundsError(subject, f"{name} has the value {number}", f"at most {most}")
+        raise SchedulerLimitError(subject, f"{name} has the value {number}", f"at most {most}")
 
 
 def check_preference_steps(steps: int, resource: str) -> None:
-    """Raise `BeyondBoundsError` if propagating colocation preferences has taken too many steps."""
+    """Raise `SchedulerLimitError` if propagating colocation preferences has taken too many steps."""
     if steps > PREFERENCE_STEPS_MAX:
         found = f"its colocations form loops with more than {PREFERENCE_STEPS_MAX} possible paths"
-        raise BeyondBoundsError(f"resource '{resource}'", found, "colocations with fewer loops")
+        raise SchedulerLimitError(f"resource '{resource}'", found, "colocations with fewer loops")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import gc
 
 
-def paused_collector() -> _Pause:
+def paused_gc() -> _Pause:
     """Return a context manager that disables garbage collection, then restores it and collects the new objects.
 
     Do urgent work, such as sending the reply, before leaving the block.

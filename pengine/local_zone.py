@@ -18,7 +18,7 @@ def local_zone(name: str | None) -> tzinfo:
     return _LocalZone(name)
 
 
-def zone_here() -> tzinfo:
+def process_zone() -> tzinfo:
     """Return the process's time zone, from TZ or /etc/localtime."""
     return local_zone(os.environ.get("TZ"))
 

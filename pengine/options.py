@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 
 
 class Options(msgspec.Struct):
@@ -52,7 +52,7 @@ class Options(msgspec.Struct):
 
 def options_of(values: Mapping[str, str]) -> Options:
     """Return the effective options for the configured values, with defaults applied."""
-    options = OptionsInForce(values)
+    options = EffectiveOptions(values)
     fencing = options.flag("fencing-enabled")
     return Options(
         no_quorum_policy=options.word("no-quorum-policy"),

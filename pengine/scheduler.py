@@ -17,15 +17,15 @@ import msgspec
 from cib.values.scalars import format_score
 from pengine.document.constraints import ColocationDefinition, LocationDefinition, OrderDefinition, TicketDefinition
 from pengine.document.state import ClusterState
-from pengine.explain.doubled import doubled_plans
-from pengine.explain.unmet import unmet_reasons
+from pengine.explain.doubled import multiple_active_notices
+from pengine.explain.unmet import unrunnable_notices
 from pengine.graph import Graph
 from pengine.placement.assignment import add_internal_colocations, assign_resources
 from pengine.placement.colocations import unpack_colocation
 from pengine.placement.locations import apply_node_criteria, unpack_location
 from pengine.placement.surplus_instances import choose_surplus_instances
 from pengine.placement.tickets import unpack_ticket
-from pengine.resting.resources import find_resting, may_rest
+from pengine.resting.resources import mark_settled, may_skip_settled
 from pengine.run.constraint_targets import index_history_names
 from pengine.run.ledger import Ledger
 from pengine.run.nodes import apply_node_health
@@ -41,7 +41,7 @@ from pengine.transition.graph_builder import build_graph
 from pengine.transition.internal_orderings import (
     add_anticolocation_orderings,
     add_internal_orderings,
-    add_load_points,
+    add_load_stopped_actions,
     insert_internal_orderings,
 )
 from pengine.transition.order_constraints import unpack_order
@@ -112,7 +112,7 @@ def finish(cluster: Cluster, *, complete: bool = False) -> Outcome:
     """Complete a scheduler run on the result of `read_cluster`. See `schedule`."""
     decide(cluster, complete=complete)
     graph = build_graph(cluster)
-    unmet, doubled = unmet_reasons(cluster), doubled_plans(cluster)
+    unmet, doubled = unrunnable_notices(cluster), multiple_active_notices(cluster)
     cluster.topics |= unmet | doubled
     return Outcome(graph, [*cluster.notes, *unmet], [*cluster.plans, *doubled], cluster.ledger, cluster)
 
@@ -130,10 +130,10 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     choose_surplus_instances(cluster)
     add_internal_colocations(cluster)
     # Most orderings are implicit ones. If resources can be skipped as settled, create these later for the rest only.
-    later = not complete and may_rest(cluster)
+    later = not complete and may_skip_settled(cluster)
     requests = len(cluster.ordering_requests)
     if later:
-        add_load_points(cluster)
+        add_load_stopped_actions(cluster)
     else:
         add_internal_orderings(cluster)
     add_anticolocation_orderings(cluster)
@@ -145,10 +145,10 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     schedule_probes(cluster)
     schedule_removed_cleanups(cluster)
     if later:
-        find_resting(cluster)
+        mark_settled(cluster)
         insert_internal_orderings(cluster, requests)
     for resource in cluster.resources:
-        if not resource.work.resting:
+        if not resource.work.settled:
             create_actions(cluster, resource)
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)

@@ -23,13 +23,19 @@ from copy import copy
 
 from cib.values.attribute_names import base_name
 from pengine.document.state import ClusterState, NodeStatus
-from pengine.resting.claims import room_only_shrinks
+from pengine.resting.claims import capacity_only_decreases
 from pengine.resting.components import Components
-from pengine.resting.remembered_components import NodeFacts, Rest, gone_nodes, node_facts, rests_of
-from pengine.resting.resources import may_rest
-from pengine.resting.state_changes import changed_resources, same_configuration, same_surroundings
-from pengine.run.leaving_instances import Departure
-from pengine.run.left_out import LeftOut
+from pengine.resting.remembered_components import (
+    NodeFacts,
+    SettledComponent,
+    newly_unavailable_nodes,
+    node_facts,
+    settled_components,
+)
+from pengine.resting.resources import may_skip_settled
+from pengine.resting.state_changes import changed_resources, same_configuration, same_global_inputs
+from pengine.run.leaving_instances import PartialClone
+from pengine.run.left_out import SkippedResources
 from pengine.run.working import Cluster
 from pengine.scheduler import Outcome, finish
 from pengine.status.cluster import read_cluster
@@ -41,7 +47,7 @@ A component that loses its capacity is rescheduled, and may displace others in t
 """
 
 
-class SuccessiveDecisions:
+class IncrementalScheduler:
     """Schedules successive states of one CIB, skipping the components that need no actions.
 
     Invariant: every component in `_resting` was settled in the last run. `_nodes` holds that run's node states, and
@@ -51,14 +57,14 @@ class SuccessiveDecisions:
     def __init__(self) -> None:
         self._last: ClusterState | None = None
         self._components: Components | None = None
-        self._resting: dict[str, Rest] = {}
+        self._settled: dict[str, SettledComponent] = {}
         self._nodes: list[NodeFacts] = []
         self._taken: dict[str, dict[int, int]] = {}
 
     @property
-    def resting(self) -> int:
+    def settled_count(self) -> int:
         """The number of components that the next run may skip."""
-        return len(self._resting)
+        return len(self._settled)
 
     @property
     def components(self) -> Components:
@@ -66,10 +72,10 @@ class SuccessiveDecisions:
         assert self._components is not None
         return self._components
 
-    def branch(self) -> SuccessiveDecisions:
+    def branch(self) -> IncrementalScheduler:
         """Return an independent copy, for trying out changes without affecting this scheduler's cache."""
         other = copy(self)
-        other._resting = dict(self._resting)  # noqa: SLF001 - the other fields are never mutated in place
+        other._settled = dict(self._settled)  # noqa: SLF001 - the other fields are never mutated in place
         return other
 
     def decide(self, state: ClusterState, now: int) -> Outcome:
@@ -82,7 +88,7 @@ class SuccessiveDecisions:
         assert components is not None
         awake: set[str] | None = None
         if last is not None and before is not None:
-            awake = self._awake(before, components, last, state)
+            awake = self._components_to_schedule(before, components, last, state)
         outcome = self._decide_part(state, now, components, awake) if awake is not None else None
         if outcome is None:
             outcome = self._decide_all(state, now, components)
@@ -90,9 +96,9 @@ class SuccessiveDecisions:
         return outcome
 
     def _decide_all(self, state: ClusterState, now: int, components: Components) -> Outcome:
-        self._resting = {}
+        self._settled = {}
         cluster = read_cluster(state, now)
-        cluster.left_out = LeftOut([], components.positions)
+        cluster.left_out = SkippedResources([], components.positions)
         self._nodes = node_facts(cluster)
         outcome = finish(cluster)
         self._remember(cluster, components)
@@ -102,14 +108,14 @@ class SuccessiveDecisions:
         self, state: ClusterState, now: int, components: Components, awake: set[str], tries: int = _TRIES
     ) -> Outcome | None:
         """Schedule only the components in `awake`. Return None if a full run turns out to be necessary."""
-        resting = {name: rest for name, rest in self._resting.items() if name not in awake}
+        resting = {name: rest for name, rest in self._settled.items() if name not in awake}
         if not resting:
             return None
         cluster = self._read_part(state, now, components, resting)
         nodes = node_facts(cluster)
         if nodes != self._nodes:
-            gone = gone_nodes(self._nodes, nodes)
-            if gone is None or not any(node.answers() for node in nodes):
+            gone = newly_unavailable_nodes(self._nodes, nodes)
+            if gone is None or not any(node.can_be_probed() for node in nodes):
                 return None  # with no reachable node, instances stop in a different order
             fencing = cluster.options.fencing_enabled
             later = {name: rest.without(gone, fencing=fencing) for name, rest in resting.items()}
@@ -119,15 +125,17 @@ class SuccessiveDecisions:
             cluster = self._read_part(state, now, components, resting, confirmed)
             # The histories that were just read may be a reason to fence the unavailable nodes.
             nodes = node_facts(cluster)
-            still_gone = gone_nodes(self._nodes, nodes)
+            still_gone = newly_unavailable_nodes(self._nodes, nodes)
             if not resting or still_gone is None or [one.name for one in still_gone] != [one.name for one in gone]:
                 return None
         left_out = [one for rest in resting.values() for one in rest.left_out]
-        cluster.left_out = LeftOut(left_out, components.positions)
+        cluster.left_out = SkippedResources(left_out, components.positions)
         outcome = finish(cluster)
         if any(node.online and not before.online for node, before in zip(cluster.nodes, nodes, strict=False)):
             return None  # a remote or guest node is starting, so all resources must be probed there
-        if cluster.options.placement_strategy != "default" and not (may_rest(cluster) and room_only_shrinks(cluster)):
+        if cluster.options.placement_strategy != "default" and not (
+            may_skip_settled(cluster) and capacity_only_decreases(cluster)
+        ):
             return None
         if crowded := cluster.left_out.crowded:
             woken = {name for name, rest in resting.items() if any(one.name in crowded for one in rest.left_out)}
@@ -135,12 +143,12 @@ class SuccessiveDecisions:
         if any(rest.by_load for rest in resting.values()):
             # Compare the placement of the rescheduled resources with their placement in the previous run.
             before = dict(self._taken)
-            for name, rest in self._resting.items():
+            for name, rest in self._settled.items():
                 if name not in resting:
                     before.update({one.name: one.taken for one in rest.left_out})
-            if _that_took(before) != _that_took(cluster.taken):
+            if _nonempty_placements(before) != _nonempty_placements(cluster.taken):
                 return None
-        self._resting, self._nodes = resting, nodes
+        self._settled, self._nodes = resting, nodes
         self._remember(cluster, components)
         return outcome
 
@@ -149,29 +157,29 @@ class SuccessiveDecisions:
         state: ClusterState,
         now: int,
         components: Components,
-        resting: dict[str, Rest],
+        resting: dict[str, SettledComponent],
         confirmed: Collection[str] = (),
     ) -> Cluster:
         """Build the working data for the components being scheduled and for clone instances that must stop."""
-        part = _part(state, components, resting, self._nodes)
+        part = _partial_state(state, components, resting, self._nodes)
         departures = _departures(state, resting, self._nodes)
         return read_cluster(part, now, departures=departures, confirmed=confirmed)
 
-    def _awake(
+    def _components_to_schedule(
         self, before: Components, components: Components, last: ClusterState, state: ClusterState
     ) -> set[str] | None:
         """Return the components that have changed or still need actions, or None if a full run is required."""
-        if components.ambiguous or not same_surroundings(last, state):
+        if components.ambiguous or not same_global_inputs(last, state):
             return None
         awake: set[str] = set()
         if components is before:
-            awake.update(name for name in components.all if name not in self._resting)
+            awake.update(name for name in components.all if name not in self._settled)
         else:
-            if not before.same_everywhere(components) or any(rest.by_load for rest in self._resting.values()):
+            if not before.same_global_constraints(components) or any(rest.by_load for rest in self._settled.values()):
                 return None
-            awake.update(name for name in self._resting if name not in components.all)
+            awake.update(name for name in self._settled if name not in components.all)
             for name, component in components.all.items():
-                rest = self._resting.get(name)
+                rest = self._settled.get(name)
                 if rest is None or not rest.component.same_as(component):
                     awake.add(name)
         for old, new in zip(last.node_status, state.node_status, strict=True):
@@ -181,28 +189,28 @@ class SuccessiveDecisions:
             if names is None:
                 return None
             index = next((node.index for node in self._nodes if node.name == new.name), -1)
-            found = [components.of(name) for name in names]
+            found = [components.containing(name) for name in names]
             known: set[str] | None = None
             for name in {component.name for component in found if component is not None}:
-                rest = self._resting.get(name)
+                rest = self._settled.get(name)
                 if rest is not None and index in rest.leaving:
                     known = {base_name(history.id) for history in new.resources} if known is None else known
                     if known.isdisjoint(rest.component.primitives):
-                        self._resting[name] = rest.released(index)
+                        self._settled[name] = rest.released(index)
                         continue
                 awake.add(name)
         return awake
 
     def _remember(self, cluster: Cluster, components: Components) -> None:
         """Cache the components that need no actions, and record the placement of all other resources."""
-        found = rests_of(cluster, components, self._resting, self._nodes)
-        self._resting.update(found)
+        found = settled_components(cluster, components, self._settled, self._nodes)
+        self._settled.update(found)
         resting = {one.name for rest in found.values() for one in rest.left_out}
         self._taken = {name: taken for name, taken in cluster.taken.items() if name not in resting}
 
 
-def _part(
-    state: ClusterState, components: Components, resting: dict[str, Rest], nodes: list[NodeFacts]
+def _partial_state(
+    state: ClusterState, components: Components, resting: dict[str, SettledComponent], nodes: list[NodeFacts]
 ) -> ClusterState:
     """Return a copy of the state without the components that can be skipped."""
     asleep: set[str] = set()
@@ -254,12 +262,14 @@ def _without(status: NodeStatus, asleep: set[str]) -> NodeStatus:
     return NodeStatus(status.id, status.name, status.attributes, status.transient, status.utilization, resources)
 
 
-def _departures(state: ClusterState, resting: dict[str, Rest], nodes: list[NodeFacts]) -> dict[str, Departure]:
+def _departures(
+    state: ClusterState, resting: dict[str, SettledComponent], nodes: list[NodeFacts]
+) -> dict[str, PartialClone]:
     """Return the instances to stop or promote in otherwise skipped clones, by clone id."""
     indices = {node.name: node.index for node in nodes}
     order = [indices[status.name] for status in state.node_status if status.name in indices]
     return {rest.left_out[0].name: rest.departure(order) for rest in resting.values() if rest.moving}
 
 
-def _that_took(taken: dict[str, dict[int, int]]) -> dict[str, dict[int, int]]:
+def _nonempty_placements(taken: dict[str, dict[int, int]]) -> dict[str, dict[int, int]]:
     return {name: places for name, places in taken.items() if places}

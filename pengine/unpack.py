@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from cib.document import Document
 from cib.patches.apply import apply_patch
 from cib.patches.patch import Patch
-from cib.tree.schema_versions import is_former
+from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element as ChangeableElement
 from cib.values.element import Element
 from cib.values.version import CibVersion, ConfigurationVersion
@@ -22,7 +22,7 @@ from pengine.document.constraints import ConstraintReader, Constraints, ping_ban
 from pengine.document.nodes import NodeReader
 from pengine.document.references import References
 from pengine.document.resources import ResourceReader, ResourceSection
-from pengine.document.reuse import ElementChanges, reader
+from pengine.document.reuse import ElementChanges, cached_reader
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
 from pengine.document.status import StatusSectionReader
@@ -63,9 +63,9 @@ class LiveDocument(Source):
         self._patched = False
         self._digest = ""
         self._digest_of: ConfigurationVersion | None = None
-        self._begin(*_present_form(document.root))
+        self._reset_reader(*_in_current_schema(document.root))
 
-    def _begin(self, configured: Element, told: tuple[str, ...]) -> None:
+    def _reset_reader(self, configured: Element, told: tuple[str, ...]) -> None:
         """Create a new reader with empty caches."""
         root = self._document.root
         self.changes = ElementChanges()
@@ -74,14 +74,14 @@ class LiveDocument(Source):
         """The change counter at which the need for a schema conversion was last checked."""
         self._is_copy = configured is not root
         self._reader = DocumentReader(root, self._zone, self.changes, configured, as_run=self._as_run)
-        self._told = told
+        self._conversion_warnings = told
 
     @property
     def document(self) -> Document:
         """The document as stored, without schema conversion. Callers must not modify it."""
         return self._document
 
-    def take(self, patch: Patch) -> None:
+    def update(self, patch: Patch) -> None:
         """Apply a patch. On failure, raise `PatchError` or `OldDataError` and leave the document unchanged.
 
         The patch's digest is not verified. It covers the whole CIB, including the status, and computing it would cost
@@ -90,36 +90,36 @@ class LiveDocument(Source):
         document = self._document
         mark = document.mark()
         apply_patch(document, patch, with_digest=False)
-        self.changes.note(document.root, document.entries_since(mark))
-        document.forget_journal()
+        self.changes.record(document.root, document.entries_since(mark))
+        document.clear_journal()
 
     def state(self) -> ClusterState:
         """Return the current state, in which unchanged values are the same objects as in the previous state.
 
         Raise `SchemaError` if the configuration has become unusable.
         """
-        self._look_at_form()
-        return self._reader.state(self, self._told)
+        self._refresh_conversion()
+        return self._reader.state(self, self._conversion_warnings)
 
-    def _look_at_form(self) -> None:
+    def _refresh_conversion(self) -> None:
         """Repeat the schema conversion if the configuration has changed, and reset the reader if necessary."""
         root = self._document.root
         claim = root.get("validate-with", "")
         if claim == self._claim and not self._configuration_changed_since(self._seen_at):
             return
-        configured, told = _present_form(root)
+        configured, told = _in_current_schema(root)
         if self._is_copy or configured is not root:
             self._patched = self.configuration_changed
             last = self._reader.last
             self.changes.close()
-            self._begin(configured, told)
+            self._reset_reader(configured, told)
             self._reader.last = last
         self._claim, self._seen_at = claim, self.changes.now
 
     def apply(self, *patches: Patch) -> ClusterState:
         """Apply patches and return the new state. See `ClusterState.apply`."""
         for patch in patches:
-            self.take(patch)
+            self.update(patch)
         return self.state()
 
     def close(self) -> None:
@@ -154,11 +154,11 @@ class LiveDocument(Source):
         return self._digest
 
 
-def _present_form(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
+def _in_current_schema(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
     """Return the CIB converted to the current schema if necessary, and warnings about dropped settings."""
-    if not is_former(root.get("validate-with", "")):
+    if not is_legacy_schema(root.get("validate-with", "")):
         return root, ()
-    form = present_form.present_form(root)
+    form = present_form.upgrade_in_memory(root)
     told = [report.at(0).sentence() for report in form.changes]
     if told:
         told.append("run 'crm configure upgrade' to remove the obsolete settings from the stored configuration")
@@ -187,9 +187,9 @@ class DocumentReader:
         self._zone = zone
         sets = SetReader(References(self._sections(), changes), zone)
         self._sets = sets
-        self._options: Callable[[Element], NameValueBlock] = reader(changes, self._read_options)
-        self._defaults: Callable[[Element], NameValueBlock] = reader(changes, self._read_defaults)
-        self._tags: Callable[[Element], Tags] = reader(changes, _read_tags)
+        self._options: Callable[[Element], NameValueBlock] = cached_reader(changes, self._read_options)
+        self._defaults: Callable[[Element], NameValueBlock] = cached_reader(changes, self._read_defaults)
+        self._tags: Callable[[Element], Tags] = cached_reader(changes, _read_tags)
         self._nodes = NodeReader(changes, sets)
         self._resources = ResourceReader(changes, sets, as_run)
         self._constraints = ConstraintReader(changes, sets)
@@ -229,7 +229,7 @@ class DocumentReader:
             as_run=self._as_run,
         )
         if source is not None:
-            _keep_what_is_equal(state, self.last)
+            _reuse_unchanged_sections(state, self.last)
             self.last = state
         return state
 
@@ -243,7 +243,7 @@ class DocumentReader:
         return {**resources.derived, **(self._tags(section) if section is not None else {})}
 
 
-def _keep_what_is_equal(state: ClusterState, last: ClusterState | None) -> None:
+def _reuse_unchanged_sections(state: ClusterState, last: ClusterState | None) -> None:
     """Reuse the previous state's objects for unchanged sections, so that they can be compared by identity."""
     if last is None:
         return

@@ -17,7 +17,7 @@ from cib.errors import CibError
 from cib.patches.patch import Patch
 from cib.values.version import CibVersion
 from pengine import wire
-from pengine.beside import beside
+from pengine.beside import without_in_flight_conflicts
 from pengine.causes.occurrence import Cause
 from pengine.causes.results import ResultReader
 from pengine.causes.timeline import Timeline
@@ -25,8 +25,8 @@ from pengine.causes.tracing import Tracer
 from pengine.explain.services import services
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
-from pengine.successive import SuccessiveDecisions
-from pengine.transition.announcements import with_announcements, with_early_looks, with_migration_sources
+from pengine.successive import IncrementalScheduler
+from pengine.transition.announcements import with_announcements, with_migration_sources, with_possible_arrivals
 from pengine.unpack import LiveDocument
 
 UNSEEN_MAX = 20_000
@@ -46,7 +46,7 @@ class Worker:
         self._zone = zone
         self._as_run = as_run
         self._document: LiveDocument | None = None
-        self._decisions = SuccessiveDecisions()
+        self._decisions = IncrementalScheduler()
         self._broken = "no CIB has been loaded"
         self._unseen: deque[wire.ApplyPatch] = deque(maxlen=UNSEEN_MAX)
         self._results = ResultReader()
@@ -74,7 +74,7 @@ class Worker:
                         self._record(at_ms)
             case wire.Look(now):
                 self._record(self._unrecorded_at)
-                return wire.encode_reply(self._look(now))
+                return wire.encode_reply(self._report_services(now))
             case wire.Trace():
                 return wire.encode_reply(self._trace(request))
             case wire.Schedule():
@@ -103,14 +103,14 @@ class Worker:
             return wire.Seen(trouble=repr(error), causes=(None,) * len(request.interruptions))
         return wire.Seen()
 
-    def _let_go(self) -> None:
+    def _discard_document(self) -> None:
         if self._document is not None:
             self._document.close()
             self._document = None
-            self._decisions = SuccessiveDecisions()
+            self._decisions = IncrementalScheduler()
 
     def _load(self, data: bytes) -> None:
-        self._let_go()
+        self._discard_document()
         try:
             document = LiveDocument(Document.from_bytes(data, "the CIB"), self._zone, as_run=self._as_run)
             document.state()
@@ -124,14 +124,14 @@ class Worker:
         try:
             # A freshly loaded CIB may already include a patch that was in transit.
             if patch.target is None or patch.target > self._document.version:
-                self._document.take(patch)
+                self._document.update(patch)
         except CibError as error:
-            self._let_go()
+            self._discard_document()
             self._broken = f"cannot apply a CIB patch: {error}"
 
     def _schedule(self, request: wire.Schedule) -> wire.WorkerReply:
         if self._document is not None and (difference := self._difference(self._document, request)):
-            self._let_go()
+            self._discard_document()
             self._broken = difference
         if self._document is None:
             return wire.Refused(request.request, self._broken)
@@ -141,11 +141,13 @@ class Worker:
             return wire.Refused(request.request, f"cannot schedule this configuration: {error}", is_invalid=True)
         # The controller does not need the details of inputs that are not in the graph.
         graph = msgspec.structs.replace(outcome.graph, outside=())
-        graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))
-        graph = with_migration_sources(with_early_looks(graph, outcome.cluster), outcome.cluster)
+        graph = with_announcements(
+            without_in_flight_conflicts(graph, outcome.cluster, self._decisions.components, request.busy)
+        )
+        graph = with_migration_sources(with_possible_arrivals(graph, outcome.cluster), outcome.cluster)
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans), outcome.cluster.topics)
 
-    def _look(self, now: int) -> wire.Seen:
+    def _report_services(self, now: int) -> wire.Seen:
         patches = [(each.at_ms, each.patch) for each in self._unseen]
         self._unseen.clear()
         if self._document is None:

@@ -41,7 +41,7 @@ def run(directories: NodeDirectories) -> int:
 def _restart_follows() -> bool:
     """Return whether a working daemon was killed and will be restarted. systemd.exec(5) defines SERVICE_RESULT."""
     was_killed = os.environ.get("SERVICE_RESULT") in ("signal", "watchdog", "oom-kill")
-    return was_killed and by_systemd.look(UNIT).job != "stop"
+    return was_killed and by_systemd.query_unit(UNIT).job != "stop"
 
 
 def _stop_resources(directories: NodeDirectories, file: LeaseFile) -> int:

@@ -9,12 +9,12 @@ from collections.abc import Callable
 from crmd.remote_messages import Secrets
 from ipc.directories import NodeDirectories
 from ipc.note import Note
-from ipc.secret_files import BROUGHT, MARK, NoSecret, brought_path
+from ipc.secret_files import MARK, RECEIVED_SECRETS_DIRECTORY, NoSecret, received_secret_path
 from lrmd.messages import Cancel, ControllerToExecutor, Execute, ExecutorToController, Finished
 from remoted.secret_needs import SecretNeeds
 
 
-class BroughtSecrets:
+class SecretStore:
     """Manages the files of received secrets. Secrets for a request that is not executed are never written."""
 
     def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
@@ -24,18 +24,18 @@ class BroughtSecrets:
         self._written: set[str] = set()
         self._last = Secrets("", {})
 
-    def brought(self, secrets: Secrets) -> None:
+    def receive(self, secrets: Secrets) -> None:
         """Hold the secrets for the owner's next action request."""
         self._last = secrets
 
-    def ordering(self, message: ControllerToExecutor) -> None:
+    def before_request(self, message: ControllerToExecutor) -> None:
         """Write or remove secrets as required before a message is sent to the executor."""
         if isinstance(message, Cancel):
             self._needs.cancelled(message)
             self._sweep()
         elif isinstance(message, Execute) and MARK in message.operation.parameters.values():
             secrets, self._last = self._last, Secrets("", {})
-            self._needs.ordered(message.operation)
+            self._needs.requested(message.operation)
             if secrets.resource == (message.operation.secrets_of or message.operation.resource):
                 self._write(secrets)
 
@@ -48,12 +48,12 @@ class BroughtSecrets:
     def clear(self) -> None:
         """Remove all secrets while no executor runs. The executor keeps its own copy for resources left running."""
         self._needs, self._written = SecretNeeds(), set()
-        shutil.rmtree(self._directories.run / BROUGHT, ignore_errors=True)
+        shutil.rmtree(self._directories.run / RECEIVED_SECRETS_DIRECTORY, ignore_errors=True)
 
     def _write(self, secrets: Secrets) -> None:
         try:
             for name, value in secrets.values.items():
-                path = brought_path(self._directories, secrets.resource, name)
+                path = received_secret_path(self._directories, secrets.resource, name)
                 self._written.add(secrets.resource)
                 for directory in (path.parent.parent, path.parent):
                     directory.mkdir(mode=0o700, exist_ok=True)
@@ -67,4 +67,4 @@ class BroughtSecrets:
     def _sweep(self) -> None:
         for resource in self._written - self._needs.needed():
             self._written.remove(resource)
-            shutil.rmtree(self._directories.run / BROUGHT / resource, ignore_errors=True)
+            shutil.rmtree(self._directories.run / RECEIVED_SECRETS_DIRECTORY / resource, ignore_errors=True)

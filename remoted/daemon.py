@@ -33,7 +33,7 @@ from ipc.modes import make_directory
 from ipc.note import Note
 from ipc.output import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from remoted.brought_secrets import BroughtSecrets
+from remoted.brought_secrets import SecretStore
 from remoted.events import (
     Effect,
     EmptyExecutor,
@@ -50,7 +50,7 @@ from remoted.events import (
 from remoted.executor_process import ExecutorProcess
 from remoted.lease import BACKSTOP_MS, Lease
 from remoted.lease_file import LeaseFile
-from remoted.listener import Heard, MemberListener, bind
+from remoted.listener import IncomingMessage, MemberListener, bind
 from remoted.machine import RemoteMachine
 from remoted.tool_relay import ToolRelay
 from remoted.trust import change_trust
@@ -59,7 +59,7 @@ PROCESS = "remoted"
 LOG = "remoted.log"
 LOCK = "remoted.lock"
 CLOSE_S = 1.0
-FIRST_WORD_S = 10.0
+CLAIM_TIMEOUT_S = 10.0
 """The time after which a connection is closed unless it belongs to the owner."""
 
 
@@ -77,16 +77,16 @@ class RemoteDaemon:
         self._core = RemoteMachine(self._lease_file.load())
         self._events: deque[Event] = deque()
         self._timers: dict[str, asyncio.TimerHandle] = {}
-        self._links: dict[int, LinkStream[Heard]] = {}
+        self._links: dict[int, LinkStream[IncomingMessage]] = {}
         self._numbers = itertools.count(1)
         self._owner = 0
         self._executor = ExecutorProcess(directories, directories.log / LOG, self._post, log.note)
-        self._listener = MemberListener(context, self._linked, log.note)
+        self._listener = MemberListener(context, self._on_connected, log.note)
         self._relay = ToolRelay()
         self._inspector = Inspector()
         self._inspections: dict[int, asyncio.Task[None]] = {}
         self._tools = ToolsProcess(log.note)
-        self._secrets = BroughtSecrets(directories, log.note)
+        self._secrets = SecretStore(directories, log.note)
         self._defect: asyncio.Future[int] = self._loop.create_future()
 
     async def serve(self, bound: socket.socket) -> int:
@@ -128,7 +128,7 @@ class RemoteDaemon:
                 self._handle(self._events[0])
                 self._events.popleft()
         except Exception as error:
-            self._broken(error)
+            self._on_internal_error(error)
 
     def _handle(self, event: Event) -> None:
         if isinstance(event, FromExecutor):
@@ -155,9 +155,9 @@ class RemoteDaemon:
                 self._lease_changed(lease)
             case EmptyExecutor():
                 self._relay.give_up()  # the cluster relies on prompt stops, so agents must not wait for an owner
-                self._executor.empty(effect)
+                self._executor.drain(effect)
             case ToExecutor(message):
-                self._secrets.ordering(message)
+                self._secrets.before_request(message)
                 self._executor.send(message)
             case SetTimer(name, at):
                 self._perform(CancelTimer(name))
@@ -188,16 +188,16 @@ class RemoteDaemon:
     def _status(self) -> str:
         return f"connected to {self._core.owner}" if self._core.owner else "no cluster node is connected"
 
-    def _linked(self, stream: LinkStream[Heard]) -> None:
+    def _on_connected(self, stream: LinkStream[IncomingMessage]) -> None:
         link = next(self._numbers)
         self._links[link] = stream
-        self._loop.call_later(FIRST_WORD_S, self._end_unless_owner, link)
-        stream.begin(partial(self._heard, link), lambda _reason: self._gone(link))
+        self._loop.call_later(CLAIM_TIMEOUT_S, self._end_unless_owner, link)
+        stream.begin(partial(self._on_message, link), lambda _reason: self._on_disconnected(link))
 
-    def _heard(self, link: int, message: Heard) -> None:
+    def _on_message(self, link: int, message: IncomingMessage) -> None:
         if isinstance(message, Trust):
             self._links[link].send(self._trust(message))
-            self._gone(link)
+            self._on_disconnected(link)
         elif isinstance(message, Inspect):
             if link not in self._inspections:
                 self._inspections[link] = asyncio.create_task(self._inspect(link, message))
@@ -206,7 +206,7 @@ class RemoteDaemon:
         elif link == self._owner and isinstance(message, ToolBytes):
             self._relay.answered(message)
         elif link == self._owner and isinstance(message, Secrets):
-            self._secrets.brought(message)
+            self._secrets.receive(message)
 
     async def _inspect(self, link: int, request: Inspect) -> None:
         result = await self._inspector.run(request.topic, request.question)
@@ -230,9 +230,9 @@ class RemoteDaemon:
 
     def _end_unless_owner(self, link: int) -> None:
         if link != self._owner and link in self._links and link not in self._inspections:
-            self._gone(link)
+            self._on_disconnected(link)
 
-    def _gone(self, link: int) -> None:
+    def _on_disconnected(self, link: int) -> None:
         self._perform(EndLink(link))
         self._post(MemberGone(link))
 
@@ -250,9 +250,9 @@ class RemoteDaemon:
 
     def _loop_failed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         if not is_shortage(context):
-            self._broken(context.get("exception") or RuntimeError(context["message"]))
+            self._on_internal_error(context.get("exception") or RuntimeError(context["message"]))
 
-    def _broken(self, error: BaseException) -> None:
+    def _on_internal_error(self, error: BaseException) -> None:
         """Exit after an internal error. The executor detects the exit and stops all resources."""
         lines = "".join(traceback.format_exception(error))
         self._log.note(Note("critical", "defect", f"exiting because of an internal error: {error!r}\n{lines}"))

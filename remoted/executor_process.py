@@ -20,7 +20,7 @@ from ipc import exit_codes, unix
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.note import Note
-from ipc.permissions import Deed, may
+from ipc.permissions import Privilege, may
 from ipc.supervision import Attach, StopEverything, ViewState
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, Hello
@@ -75,7 +75,7 @@ class ExecutorProcess:
             while True:
                 self._life = max(self._life + 1, time.time_ns() // 1_000_000)
                 self._post(LifeBegan(self._life))
-                code = await self._live()
+                code = await self._run_incarnation()
                 emptied, self._emptying = self._emptying, None
                 self._post(SelfStopFinished())
                 if emptied is not None and emptied.ends:
@@ -89,10 +89,10 @@ class ExecutorProcess:
         if self._client is not None:
             self._client.send(Hello(CONTROLLER, message.generation) if isinstance(message, Hello) else message)
 
-    def empty(self, order: EmptyExecutor) -> None:
+    def drain(self, order: EmptyExecutor) -> None:
         """Instruct the executor to stop all resources and exit, now or as soon as it connects."""
         self._emptying = order
-        self._tell_to_stop()
+        self._send_stop_request()
         if not self._pid:
             kill_orphaned_executor(self._directories)
 
@@ -105,7 +105,7 @@ class ExecutorProcess:
         """Signal the executor to reopen its log file."""
         self._children.reopen_logs()
 
-    async def _live(self) -> int:
+    async def _run_incarnation(self) -> int:
         pause_s = FIRST_PAUSE_S
         while True:
             began = time.monotonic()
@@ -143,14 +143,14 @@ class ExecutorProcess:
 
         A previous daemon's stops its resources and exits.
         """
-        if not may(connection.who, Deed.BE_DAEMON) or not self._pid or connection.peer.pid != self._pid:
+        if not may(connection.who, Privilege.BE_DAEMON) or not self._pid or connection.peer.pid != self._pid:
             return
         if await connection.receive() != msgspec.msgpack.encode(Attach("lrmd", self._pid)):
             return
         async with self._talking:
             self._supervised = connection
             self._send_view()
-            self._tell_to_stop()
+            self._send_stop_request()
             controlling = asyncio.create_task(self._control(self._pid))
             while await connection.receive() is not None:
                 pass
@@ -166,7 +166,7 @@ class ExecutorProcess:
             else:
                 self._post(ExecutorConnected())
                 async for message in self._client.events():
-                    self._watch.heard()
+                    self._watch.record_activity()
                     if message != ANSWER:
                         self._post(FromExecutor(message))
                 self._client.close()
@@ -178,6 +178,6 @@ class ExecutorProcess:
         if self._supervised is not None:
             self._supervised.send(msgspec.msgpack.encode(ViewState(VIEW, self._life, self._stop_at)))
 
-    def _tell_to_stop(self) -> None:
+    def _send_stop_request(self) -> None:
         if self._supervised is not None and self._emptying is not None:
             self._supervised.send(msgspec.msgpack.encode(StopEverything(self._emptying.reason, self._emptying.leave)))

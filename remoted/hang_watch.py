@@ -8,7 +8,7 @@ from collections.abc import Callable
 from crmd.daemon.event_loop import boottime_ms
 from heartbeat.realtime import starved_ms
 from heartbeat.supervision.supervisor import ATTACH_MS, HANG_MS
-from ipc.patience import Patience
+from ipc.patience import PauseAwareTimeout
 from lrmd.messages import Agents, ListAgents
 
 QUESTION = ListAgents(0, standard="none")
@@ -21,10 +21,10 @@ class HangWatch:
 
     def __init__(self, pid: int) -> None:
         self._pid = pid
-        self._patience = Patience("", ATTACH_MS, boottime_ms())
+        self._patience = PauseAwareTimeout("", ATTACH_MS, boottime_ms())
         self._heard = False
 
-    def heard(self) -> None:
+    def record_activity(self) -> None:
         """Record that the executor has sent a message."""
         self._heard = True
 
@@ -36,7 +36,7 @@ class HangWatch:
             await asyncio.sleep((step.at - boottime_ms()) / 1000)
             now, before, starved = boottime_ms(), starved, starved_ms(self._pid)
             if self._heard:
-                self._heard, self._patience = False, Patience("", HANG_MS, now)
+                self._heard, self._patience = False, PauseAwareTimeout("", HANG_MS, now)
                 step = self._patience.step(now)
             elif (following := self._patience.fired(now, max(0, starved - before))) is not None:
                 step = following

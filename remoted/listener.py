@@ -8,21 +8,21 @@ import ssl
 from collections import Counter
 from collections.abc import Callable
 
-from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream, trouble_of, without_delay
+from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream, describe_connection_error, set_nodelay
 from crmd.remote_messages import Inspect, MemberToMachine, Secrets, ToolBytes, Trust
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.decoding import msgpack_decoder
 from ipc.frames import MAX_FRAME_BYTES
 from ipc.note import Note
 
-Heard = MemberToMachine | ToolBytes | Secrets | Trust | Inspect
+IncomingMessage = MemberToMachine | ToolBytes | Secrets | Trust | Inspect
 
 HANDSHAKES_MAX = 128
 """The maximum number of concurrent handshakes. Beyond it, the oldest one from the busiest address is dropped."""
 HANDSHAKE_S = 10.0
 SHORTAGE_S = 0.1
 
-_decode: Callable[[bytes], Heard] = msgpack_decoder(Heard)
+_decode: Callable[[bytes], IncomingMessage] = msgpack_decoder(IncomingMessage)
 
 
 def bind(port: int) -> socket.socket:
@@ -38,12 +38,15 @@ class MemberListener:
     """Performs TLS handshakes, and passes each authenticated connection to `linked` before any message is read."""
 
     def __init__(
-        self, context: ssl.SSLContext, linked: Callable[[LinkStream[Heard]], None], note: Callable[[Note], None]
+        self,
+        context: ssl.SSLContext,
+        linked: Callable[[LinkStream[IncomingMessage]], None],
+        note: Callable[[Note], None],
     ) -> None:
         self.context = context
         """The TLS context. Replacing it affects only new connections."""
         self._linked = linked
-        self._notes = CountedNotes(note)
+        self._notes = RateLimitedLog(note)
         self._handshakes: dict[asyncio.Task[None], str] = {}
         """The pending handshakes with their client addresses, oldest first."""
 
@@ -71,7 +74,7 @@ class MemberListener:
     async def _shake_hands(self, connection: socket.socket, address: str) -> None:
         stream = LinkStream(_decode, MAX_FRAME_BYTES, paced=False)
         try:
-            without_delay(connection)
+            set_nodelay(connection)
             await asyncio.get_running_loop().connect_accepted_socket(
                 lambda: stream,
                 connection,
@@ -80,7 +83,8 @@ class MemberListener:
                 ssl_shutdown_timeout=SHUTDOWN_S,
             )
         except OSError as error:
-            text = f"{address.removeprefix('::ffff:')} did not present a valid cluster certificate: {trouble_of(error)}"
-            self._notes.tell("stranger", Note("warning", "link.stranger", text))
+            text = (f"{address.removeprefix('::ffff:')} did not present a valid cluster "
+f"certificate: {describe_connection_error(error)}")
+            self._notes.log("stranger", Note("warning", "link.stranger", text))
         else:
             self._linked(stream)

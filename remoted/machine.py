@@ -92,7 +92,7 @@ class RemoteMachine:
         self._tables_owed = 0
         self._lease = lease
         self._stopping = False
-        self._emptying = ""
+        self._drain_reason = ""
         """The reason why the executor is stopping all resources, or an empty string."""
 
     @property
@@ -106,7 +106,7 @@ class RemoteMachine:
         self._enforce_lease()
         match event:
             case FromMember():
-                self._heard(event)
+                self._on_member_message(event)
             case MemberGone(link):
                 if self._owner is not None and self._owner.link == link:
                     self._note("warning", "owner.lost", f"lost the connection to {self.owner}")
@@ -118,7 +118,7 @@ class RemoteMachine:
             case SelfStopFinished():
                 self._set_lease(self._lease.after_self_stop())
                 if not self._stopping:
-                    self._emptying = ""
+                    self._drain_reason = ""
             case StopAsked():
                 self._stop_asked()
             case ExecutorConnected():
@@ -129,7 +129,7 @@ class RemoteMachine:
             case FromExecutor(message):
                 self._node.from_executor(message, now)
             case ExecutorGone():
-                self._node.executor_gone(leaving=bool(self._emptying))
+                self._node.executor_gone(leaving=bool(self._drain_reason))
             case TimerFired(name):
                 self._timer(name)
         self._pass_on()
@@ -140,17 +140,17 @@ class RemoteMachine:
         for effect in take(self._outbox):
             match effect:
                 case TableHere(table):
-                    self._table_here(table)
+                    self._on_resource_table(table)
                 case TellDc(Results() | OrderDone() as message):
-                    self._tell(message)
+                    self._send_to_owner(message)
                 case ToExecutor() | SetTimer() | CancelTimer() | Note():
                     self._out.append(effect)
 
     # members
 
-    def _heard(self, event: FromMember) -> None:
+    def _on_member_message(self, event: FromMember) -> None:
         owner, message = self._owner, event.message
-        if self._stopping and self._emptying:
+        if self._stopping and self._drain_reason:
             self._out.append(EndLink(event.link))  # behave as if the daemon had already exited
         elif isinstance(message, Knock):
             self._out += [ToMember(event.link, Here()), EndLink(event.link)]
@@ -166,14 +166,14 @@ class RemoteMachine:
                 case TellState():
                     self._ask_for_state()
                 case Ordered(join, order):
-                    self._ordered(order, current=join == (self._life, self._number))
+                    self._on_request(order, current=join == (self._life, self._number))
                 case Release():
                     self._released()
 
     def _claimed(self, link: int, claim: Claim) -> None:
         member, owner = claim.standing.member, self._owner
-        if self._emptying:
-            self._refuse(link, f"it is stopping its resources: {self._emptying}")
+        if self._drain_reason:
+            self._refuse(link, f"it is stopping its resources: {self._drain_reason}")
             return
         if owner is not None and self._now < owner.heard_at + owner.silence_ms:
             if claim.node != owner.node:
@@ -181,7 +181,7 @@ class RemoteMachine:
                 return
             if not prevails(claim, owner.standing):
                 self._refuse(link, f"it is controlled by {self.owner}, which is still connected to it")
-                self._tell(Rival(member))
+                self._send_to_owner(Rival(member))
                 return
         self._disown(f"it is now controlled by {member}")
         self._owner = _Owner(link, claim.node, claim.standing, claim.silence_ms, self._now)
@@ -210,12 +210,12 @@ class RemoteMachine:
         self._set_lease(self._lease.after_beat(beat, self._now, is_fresh=self._now >= owner.backlog_until))
         self._out.append(ToMember(owner.link, Here()))
         if self._lease.is_held and owner.joined and not owner.knows_lease:
-            self._tell(Leased())
+            self._send_to_owner(Leased())
         owner.knows_lease = self._lease.is_held and owner.joined
         if self._stopping and beat.in_maintenance:
             self._end(leave_running=True)
 
-    def _ordered(self, order: ToMachine, *, current: bool) -> None:
+    def _on_request(self, order: ToMachine, *, current: bool) -> None:
         """Handle a request from the DC.
 
         Drop action requests that predate the latest join, which the DC treats as failed.
@@ -224,9 +224,9 @@ class RemoteMachine:
             if current:
                 self._node.recorder.recorded(order.keys)
         elif isinstance(order, WasFenced):
-            self._empty("the cluster has recorded it as fenced")
+            self._drain("the cluster has recorded it as fenced")
         elif current:
-            self._node.order(replace(order, stamp=_STAMP))
+            self._node.handle_request(replace(order, stamp=_STAMP))
 
     def _released(self) -> None:
         self._note("notice", "owner.left", f"{self.owner} has stopped the connection")
@@ -249,12 +249,12 @@ class RemoteMachine:
 
     def _enforce_lease(self) -> None:
         """Stop all resources if the lease is over. This precedes every event, so a late beat cannot revive a lease."""
-        if self._emptying or not self._lease.requires_stop(self._now):
+        if self._drain_reason or not self._lease.requires_stop(self._now):
             return
         if self._lease.is_held:
-            self._empty("its lease has expired: fencing is off, and no member that may run resources is connected")
+            self._drain("its lease has expired: fencing is off, and no member that may run resources is connected")
         else:
-            self._empty("the previous daemon ended before all resources were stopped, or its lease file is damaged")
+            self._drain("the previous daemon ended before all resources were stopped, or its lease file is damaged")
 
     # joins
 
@@ -266,15 +266,15 @@ class RemoteMachine:
             self._tables_owed += 1
             self._node.greet()
 
-    def _table_here(self, table: ResourceTable) -> None:
+    def _on_resource_table(self, table: ResourceTable) -> None:
         self._tables_owed -= 1
         if self._tables_owed or self._owner is None:
             return
         self._owner.joined = True
         unrecorded, in_flight = self._node.recorder.unrecorded(), self._node.open_orders.in_flight()
-        self._tell(RemoteState(self._life, self._number, table, unrecorded, in_flight, self._stopping))
+        self._send_to_owner(RemoteState(self._life, self._number, table, unrecorded, in_flight, self._stopping))
 
-    def _tell(self, message: MachineToMember) -> None:
+    def _send_to_owner(self, message: MachineToMember) -> None:
         """Send a message to the owner if it has joined. Otherwise the next join reports the same information."""
         if self._owner is not None and self._owner.joined:
             self._out.append(ToMember(self._owner.link, message))
@@ -286,10 +286,10 @@ class RemoteMachine:
             return
         self._stopping = True
         in_maintenance = self._lease.state is LeaseState.SUSPENDED
-        if self._emptying or in_maintenance or (self._owner is None and not self._node.active.names()):
+        if self._drain_reason or in_maintenance or (self._owner is None and not self._node.active.names()):
             self._end(leave_running=in_maintenance)
             return
-        self._tell(Stopping())
+        self._send_to_owner(Stopping())
         wait_ms = STOP_ALONE_MS if self._owner is None else STOP_OWNED_MS
         self._out.append(SetTimer(STOP_TIMER, Milliseconds(self._now + wait_ms)))
 
@@ -301,7 +301,7 @@ class RemoteMachine:
         elif name == STOP_TIMER:
             self._end(leave_running=False)
 
-    def _empty(self, reason: str) -> None:
+    def _drain(self, reason: str) -> None:
         self._note("critical", "machine.empties", f"Stopping all resources on this node: {reason}")
         self._disown(f"it is stopping its resources: {reason}")
         self._set_lease(REVOKED_LEASE)
@@ -315,7 +315,7 @@ class RemoteMachine:
         self._stop_executor(EmptyExecutor("pacekeeper-remoted is shutting down", leave, ends=True))
 
     def _stop_executor(self, effect: EmptyExecutor) -> None:
-        self._emptying = effect.reason
+        self._drain_reason = effect.reason
         self._out += [CancelTimer(STOP_TIMER), effect]
 
     def _note(self, level: Level, event: str, text: str) -> None:

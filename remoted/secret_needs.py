@@ -26,7 +26,7 @@ class SecretNeeds:
         """Return the resources whose secrets must be kept."""
         return {need.whose for need in self._needs.values()}
 
-    def ordered(self, operation: Operation) -> None:
+    def requested(self, operation: Operation) -> None:
         """Record that an operation that uses secrets was sent to the executor."""
         need = self._needs.setdefault(operation.resource, _Need(""))
         need.whose = operation.secrets_of or operation.resource

@@ -17,7 +17,7 @@ from crmd.serving.listener import trusted_accounts
 from crmd.serving.machine_channels import CHANNELS_MAX, REQUEST_BYTES_MAX, WAITING_MAX
 from crmd.wire import MalformedClientMessage, decode_request, encode, number_of
 from ipc import exit_codes, unix
-from ipc.permissions import Deed, may, those_who_may
+from ipc.permissions import Privilege, describe_permitted_users, may
 
 HOLD_S = 15.0
 """How long requests wait for a new owner after the previous one was lost."""
@@ -78,8 +78,8 @@ class ToolRelay:
     async def serve(self, connection: unix.Connection) -> None:
         """Serve one tool until it disconnects."""
         if not await _is_permitted(connection):
-            connection.take_at_most(REQUEST_BYTES_MAX)
-            text = f"on a remote node, only {those_who_may(Deed.ACT_FOR)} may use the cluster tools"
+            connection.set_frame_limit(REQUEST_BYTES_MAX)
+            text = f"on a remote node, only {describe_permitted_users(Privilege.ACT_FOR)} may use the cluster tools"
             if (payload := await connection.receive()) is not None:
                 connection.send(encode(Failed(number_of(payload), exit_codes.INSUFFICIENT_PRIVILEGES, text)))
             return
@@ -88,13 +88,13 @@ class ToolRelay:
             tool = self._tools[channel] = _Tool(connection)
             try:
                 while (payload := await connection.receive()) is not None:
-                    self._asked(channel, tool, payload)
+                    self._on_request(channel, tool, payload)
             finally:
                 del self._tools[channel]
                 if self._owner is not None:
                     self._owner(ToolBytes(channel, b""))
 
-    def _asked(self, channel: int, tool: _Tool, payload: bytes) -> None:
+    def _on_request(self, channel: int, tool: _Tool, payload: bytes) -> None:
         try:
             request = decode_request(payload)
         except MalformedClientMessage as error:
@@ -134,7 +134,7 @@ _NO_OWNER = "no cluster node is connected to this machine; run 'crm status' on a
 
 async def _is_permitted(connection: unix.Connection) -> bool:
     """Return whether the user may use the tools. Recognizing hacluster takes a name lookup, which may block."""
-    return may(connection.who, Deed.ACT_FOR) or connection.peer.uid in await asyncio.to_thread(trusted_accounts)
+    return may(connection.who, Privilege.ACT_FOR) or connection.peer.uid in await asyncio.to_thread(trusted_accounts)
 
 
 def _fail(tool: _Tool, number: int, rc: int, text: str) -> None:

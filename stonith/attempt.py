@@ -33,7 +33,7 @@ class FencingAttempt:
         return sum(not step.may_fail for step in self._steps) == 1 and not self._steps[0].may_fail
 
     @property
-    def is_patient(self) -> bool:
+    def uses_full_timeout(self) -> bool:
         """Whether the agent should wait for the device for all the remaining time instead of using its own timeout.
 
         This applies only to the last of several tries, because an agent that times out waiting for a broken machine to

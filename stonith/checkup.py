@@ -74,14 +74,16 @@ class Checkup:
     def begin(self, now: Milliseconds) -> list[RunAgent]:
         """Return the first agent call for each device."""
         return [
-            order for device in self._registry.devices for order in self._go_on(device, self._ask(device), None, now)
+            order
+            for device in self._registry.devices
+            for order in self._next_call(device, self._test_device(device), None, now)
         ]
 
     def ran(self, event: AgentRan, now: Milliseconds) -> list[RunAgent]:
         """Process an agent's result and return the next call for its device."""
         asked = self._open.pop(event.run)
         reply = _Reply(event.exit_code, event.output, event.errors, now - asked.since)
-        return self._go_on(asked.device, asked.talk, reply, now)
+        return self._next_call(asked.device, asked.talk, reply, now)
 
     @property
     def is_over(self) -> bool:
@@ -93,7 +95,7 @@ class Checkup:
         """The numbers of the pending agent calls."""
         return tuple(self._open)
 
-    def _go_on(self, device: Device, talk: _Talk, reply: _Reply | None, now: Milliseconds) -> list[RunAgent]:
+    def _next_call(self, device: Device, talk: _Talk, reply: _Reply | None, now: Milliseconds) -> list[RunAgent]:
         try:
             question = next(talk) if reply is None else talk.send(reply)
         except StopIteration:
@@ -105,21 +107,21 @@ class Checkup:
         command = device.command(question.action)
         return [RunAgent(self._last, device.id, device.agent, command, parameters, timeout_ms)]
 
-    def _tell(self, device: Device, target: str, text: str, took_ms: int, *, ok: bool) -> None:
+    def _record(self, device: Device, target: str, text: str, took_ms: int, *, ok: bool) -> None:
         self.answers[device.id, target] = DeviceAnswer(device.id, target, ok, text, took_ms)
 
-    def _ask(self, device: Device) -> _Talk:
+    def _test_device(self, device: Device) -> _Talk:
         """Yield the calls that test one device, and record their results."""
         reply = yield _Question("metadata")
         try:
-            self._registry.learn(device, reply.exit_code, reply.output)
+            self._registry.store_metadata(device, reply.exit_code, reply.output)
         except MetadataError as error:
             problem = reply.problem if reply.exit_code is None else str(error)
-            self._tell(device, "", f"cannot read the agent's metadata: {problem}", reply.took_ms, ok=False)
+            self._record(device, "", f"cannot read the agent's metadata: {problem}", reply.took_ms, ok=False)
             return
         reply = yield _Question("monitor")
         is_there = reply.exit_code == 0
-        self._tell(device, "", "answers" if is_there else reply.problem, reply.took_ms, ok=is_there)
+        self._record(device, "", "answers" if is_there else reply.problem, reply.took_ms, ok=is_there)
         if reply.exit_code is None:
             return  # querying each node would only time out again
         listed = None
@@ -129,13 +131,13 @@ class Checkup:
             reaches = self._reaches(device, node, listed)
             if reaches is False:
                 continue
-            if not self._registry.tells_states(device):
+            if not self._registry.supports_status(device):
                 text = "the agent does not report power status" if is_there else "the device does not answer"
-                self._tell(device, node, text, 0, ok=is_there)
+                self._record(device, node, text, 0, ok=is_there)
                 continue
             reply = yield _Question("status", node)
             if self._registry.reaches_by_status(reply.exit_code) or reaches:
-                self._judge(device, node, reply)
+                self._record_status(device, node, reply)
 
     def _reaches(self, device: Device, node: str, listed: _Reply | None) -> bool | None:
         """Return whether the device can fence a node, or None if a `status` call must decide."""
@@ -149,11 +151,11 @@ class Checkup:
             case _:
                 return None
 
-    def _judge(self, device: Device, node: str, reply: _Reply) -> None:
+    def _record_status(self, device: Device, node: str, reply: _Reply) -> None:
         if not self._registry.reaches_by_status(reply.exit_code):
-            self._tell(device, node, reply.problem, reply.took_ms, ok=False)
+            self._record(device, node, reply.problem, reply.took_ms, ok=False)
         elif reply.exit_code == OFF and any(is_same_node(node, member) for member in self._members):
             text = f"it reports that {node} is off although {node} is up, so it would fence the wrong machine"
-            self._tell(device, node, text, reply.took_ms, ok=False)
+            self._record(device, node, text, reply.took_ms, ok=False)
         else:
-            self._tell(device, node, "off" if reply.exit_code == OFF else "on", reply.took_ms, ok=True)
+            self._record(device, node, "off" if reply.exit_code == OFF else "on", reply.took_ms, ok=True)

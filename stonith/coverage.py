@@ -15,7 +15,7 @@ Answers = Mapping[str, Iterable[DeviceAnswer]]
 """Device test results, by the member that ran the test."""
 
 
-def out_of_reach(
+def nodes_without_fencing(
     nodes: Iterable[str], levels: tuple[TopologyLevel, ...], answers: Answers, devices: Collection[Device] = ()
 ) -> list[str]:
     """Return the nodes that no other member can fence, among those that another member has tested.
@@ -60,7 +60,7 @@ class DeviceTrouble(msgspec.Struct, frozen=True):
         return f"fencing device {self.device} {what} (tested from {', '.join(self.members)}): {self.text}"
 
 
-def troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceTrouble]:
+def device_troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceTrouble]:
     """Return the device problems in the test results, reporting an unresponsive device only once.
 
     With `only_new`, omit problems that the previous test also found.
@@ -74,7 +74,7 @@ def troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceTrouble]
     return [DeviceTrouble(device, target, tuple(members), text) for (device, target, text), members in noticed.items()]
 
 
-def of_no_use(nodes: Collection[str], answers: Answers) -> list[str]:
+def devices_without_targets(nodes: Collection[str], answers: Answers) -> list[str]:
     """Return the devices that respond but cannot fence any node.
 
     A member does not test fencing of itself, so the result is empty unless every node was tested by another member.

@@ -7,13 +7,13 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from ipc.complaint import complaint
+from ipc.complaint import fence_agent_error
 from ipc.units import Milliseconds
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.hosts import configured_check, parse_list_output, static_names
-from stonith.inquiry import Inquiry
+from stonith.inquiry import DeviceSearch
 from stonith.metadata import MetadataError
 from stonith.runs import DeviceRuns, describe_end
 from stonith.topology import UnreadableLevel
@@ -31,12 +31,12 @@ class DeviceQuery:
         self._registry, self._runs = DeviceRegistry(), DeviceRuns()
         self._registry.configure(configured)
         self._name, self._timeout_ms = name, timeout_ms
-        self._inquiry: Inquiry | None = None
+        self._inquiry: DeviceSearch | None = None
         self.names: tuple[str, ...] = ()
         self.problems: list[str] = []
         device = next((each for each in configured.devices if each.id == name), None)
         if question == "devices":
-            self._inquiry = Inquiry(self._registry, self._runs, _JOB, name)
+            self._inquiry = DeviceSearch(self._registry, self._runs, _JOB, name)
         elif device is None:
             self.problems.append(f"there is no fencing device '{name}'")
         elif question == "targets" and configured_check(device) == "static-list":
@@ -51,7 +51,7 @@ class DeviceQuery:
 
     def begin(self, now: Milliseconds) -> list[RunAgent]:
         """Return the agent calls that can start now."""
-        if self._inquiry is not None and self._inquiry.go_on():
+        if self._inquiry is not None and self._inquiry.advance():
             self._select(self._inquiry.reaching)
         orders = [run.order for run in self._runs.start(now)[0]]
         return [replace(order, timeout_ms=self._timeout_ms or order.timeout_ms) for order in orders]
@@ -64,8 +64,8 @@ class DeviceQuery:
             self._record(run.device, event, lists=run.action == "list")
         elif run.purpose == "metadata":
             with suppress(MetadataError):  # the registry then assumes a standard agent
-                self._registry.learn(run.device, event.exit_code, event.output)
-            self._inquiry.heard(run.number)
+                self._registry.store_metadata(run.device, event.exit_code, event.output)
+            self._inquiry.run_finished(run.number)
         elif problem := self._inquiry.answered(run, event.exit_code, event.output, event.errors):
             self.problems.append(problem)
         return self.begin(now)
@@ -77,7 +77,7 @@ class DeviceQuery:
     def _record(self, device: Device, event: AgentRan, *, lists: bool) -> None:
         if event.exit_code != 0:
             what = "could not list its nodes" if lists else "does not answer"
-            why = complaint(event.errors) or describe_end(event.exit_code, event.output)
+            why = fence_agent_error(event.errors) or describe_end(event.exit_code, event.output)
             self.problems.append(f"the agent {device.agent} of {device.id} {what}: {why}")
         elif lists:
             self.names = parse_list_output(event.output)

@@ -32,7 +32,7 @@ class DeviceRegistry:
         self._listed = {name: names for name, names in self._listed.items() if name in same}
         self.devices, self._levels, self.concurrent = event.devices, event.levels, event.concurrent
 
-    def strangers(self) -> list[Device]:
+    def without_metadata(self) -> list[Device]:
         """Return one device for each agent whose metadata is not cached, in configuration order."""
         found: dict[str, Device] = {}
         for device in self.devices:
@@ -40,7 +40,7 @@ class DeviceRegistry:
                 found.setdefault(device.agent, device)
         return list(found.values())
 
-    def learn(self, device: Device, exit_code: int | None, output: str) -> None:
+    def store_metadata(self, device: Device, exit_code: int | None, output: str) -> None:
         """Parse and cache the result of an agent's `metadata` call. Raises MetadataError."""
         if exit_code != 0:
             raise MetadataError(describe_end(exit_code, output))
@@ -67,7 +67,7 @@ class DeviceRegistry:
         """Return whether the exit code of a `status` call shows that the device knows the node."""
         return exit_code in _STATUS_KNOWN
 
-    def tells_states(self, device: Device) -> bool:
+    def supports_status(self, device: Device) -> bool:
         """Return whether the device supports the `status` action."""
         return self._known(device).supports("status") or "pcmk_status_action" in device.parameters
 
@@ -77,7 +77,7 @@ class DeviceRegistry:
             return {}
         return agent_parameters(device, self._known(device), target, self._listed.get(device.id, ()))
 
-    def patience(self, device: Device, wait_ms: int) -> dict[str, str]:
+    def timeout_parameters(self, device: Device, wait_ms: int) -> dict[str, str]:
         """Return the parameters that make an agent wait `wait_ms` for its device, unless a timeout is configured.
 
         Under Pacemaker, agents disable their own timeout (see their disable_timeout parameter). Configurations from

@@ -40,7 +40,7 @@ class HistoryWanted(msgspec.Struct, frozen=True, tag=True):
     members: tuple[str, ...]
 
 
-class OwnReset(msgspec.Struct, frozen=True):
+class WatchdogPromise(msgspec.Struct, frozen=True):
     """A node that has promised to reset itself by watchdog if it loses contact with the majority."""
 
     name: str
@@ -54,7 +54,7 @@ class OwnReset(msgspec.Struct, frozen=True):
 class OwnResetsKnown(msgspec.Struct, frozen=True, tag=True):
     """Event: the current watchdog reset promises of the other nodes. It follows each membership change."""
 
-    nodes: tuple[OwnReset, ...]
+    nodes: tuple[WatchdogPromise, ...]
 
 
 class FenceRequested(msgspec.Struct, frozen=True, tag=True):

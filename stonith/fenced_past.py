@@ -19,7 +19,7 @@ class Instant(msgspec.Struct, frozen=True):
     wall: WallSeconds
 
 
-class FencedPast:
+class LastFencingTimes:
     """Tracks membership changes and fencing results to derive each node's last fencing time."""
 
     def __init__(self, node: str) -> None:

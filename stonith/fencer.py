@@ -32,14 +32,14 @@ from stonith.events import (
     FencingDone,
     HistoryCleaned,
     HistoryWanted,
-    OwnReset,
     OwnResetsKnown,
     PeerSaid,
     ResetOrdered,
     SendFencer,
+    WatchdogPromise,
 )
 from stonith.history import FencingHistory
-from stonith.inquiry import Inquiry, ask_strangers
+from stonith.inquiry import DeviceSearch, fetch_missing_metadata
 from stonith.job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.messages import (
     CLUSTER,
@@ -53,7 +53,7 @@ from stonith.messages import (
     ShareRecords,
 )
 from stonith.metadata import MetadataError
-from stonith.own_resets import NotCertain, OwnResets
+from stonith.own_resets import NotCertain, WatchdogFencing
 from stonith.runs import DeviceRun, DeviceRuns, describe_end
 from stonith.topology import UnreadableLevel, unreadable
 
@@ -61,8 +61,8 @@ MAX_WAITING = 256
 """The maximum number of pending requests. Further requests are rejected."""
 MAX_ANSWERED = 64
 """The number of replies to other members that are kept, in case a membership change drops them."""
-_BACK = "it has restarted and rejoined the cluster"
-_HELPLESS = "no device on this node can fence the target, and other members are already being tried"
+_REJOINED = "it has restarted and rejoined the cluster"
+_ALREADY_FORWARDED = "no device on this node can fence the target, and other members are already being tried"
 
 
 class Fencer:
@@ -82,11 +82,11 @@ class Fencer:
         self._history = FencingHistory(node, self._out)
         self._device_registry = DeviceRegistry()
         self._runs = DeviceRuns()
-        self._own_resets = OwnResets()
+        self._own_resets = WatchdogFencing()
         self._members: tuple[str, ...] = (node,)
         self._introduced = False
         """Whether this fencer has requested the earlier history from the other members."""
-        self._lives: dict[str, int] = {}
+        self._generations: dict[str, int] = {}
         """The last known generation of each node."""
         self._jobs: dict[int, FencingJob] = {}
         self._last_job = 0
@@ -109,11 +109,11 @@ class Fencer:
             case FencerMembers():
                 self._members_changed(event)
             case HistoryWanted(members):
-                self._ask_once(members)
+                self._request_history_once(members)
             case OwnResetsKnown(nodes):
-                self._own_resets.know(nodes)
+                self._own_resets.set_promises(nodes)
                 for job in [job for job in self._jobs.values() if job.stage is JobStage.OWN_RESET]:
-                    self._await_own_reset(job)
+                    self._await_watchdog_reset(job)
             case FenceRequested():
                 self._read_wall(event.wall)
                 self._requested(event)
@@ -128,12 +128,12 @@ class Fencer:
             case HistoryCleaned():
                 self._history.clean_up(event.target)
             case PeerSaid():
-                self._peer_said(event)
+                self._on_peer_message(event)
             case TimerFired():
                 self._timer_fired(event.name)
             case _:
                 assert_never(event)
-        self._start_what_can()
+        self._start_queued_jobs()
         self._start_runs()
         effects = list(self._out)
         self._out.clear()
@@ -165,25 +165,27 @@ class Fencer:
             )
         for job in self._jobs.values():
             job.outdated = job.stage is not JobStage.QUEUED
-        ask_strangers(self._device_registry, self._runs)  # fetch metadata now, so that fencing need not wait for it
+        fetch_missing_metadata(
+            self._device_registry, self._runs
+        )  # fetch metadata now, so that fencing need not wait for it
 
     def _members_changed(self, event: FencerMembers) -> None:
         before, self._members = self._members, event.members
-        self._lives = dict(event.lives)
-        self._history.members_changed(event.members, self._lives.get(self._node))
-        self._drop_outlived()
+        self._generations = dict(event.lives)
+        self._history.members_changed(event.members, self._generations.get(self._node))
+        self._cancel_for_restarted_targets()
         gone = [name for name in before if name not in event.members]
         new = tuple(name for name in event.members if name not in before)
         self._repeat_requests(event.members)  # the view change may have dropped requests or replies
         self._forget_members(gone)
         self._history.greet(new, [name for name in event.members if name in before])
         if event.asks:
-            self._ask_once(new)
+            self._request_history_once(new)
 
-    def _ask_once(self, members: tuple[str, ...]) -> None:
+    def _request_history_once(self, members: tuple[str, ...]) -> None:
         if (others := tuple(name for name in members if name != self._node)) and not self._introduced:
             self._introduced = True
-            self._history.ask(others)
+            self._history.request_from(others)
 
     def _repeat_requests(self, members: tuple[str, ...]) -> None:
         """Resend the pending requests that were forwarded to these members. They detect duplicates by key."""
@@ -191,17 +193,17 @@ class Fencer:
             if job.stage is JobStage.FORWARDED and job.asked[-1] in members:
                 self._out.append(SendFencer((job.asked[-1],), self._forward_request(job)))
 
-    def _drop_outlived(self) -> None:
+    def _cancel_for_restarted_targets(self) -> None:
         """Cancel automatic fencing of nodes that have rejoined as a new incarnation, if no device has started.
 
         The node reports its resources when it joins, and the DC requests fencing again if necessary.
         """
         for job in list(self._jobs.values()):
-            if not job.begun and not job.by_people and self._is_outlived(job.target, job.life):
-                self._finish(job, ok=False, device="", by=self._node, reason=_BACK, needless=True)
+            if not job.begun and not job.by_people and self._has_restarted(job.target, job.life):
+                self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
 
-    def _is_outlived(self, target: str, life: int) -> bool:
-        return target in self._members and self._lives.get(target, life) != life
+    def _has_restarted(self, target: str, life: int) -> bool:
+        return target in self._members and self._generations.get(target, life) != life
 
     def _forget_members(self, gone: list[str]) -> None:
         for name in gone:
@@ -212,16 +214,16 @@ class Fencer:
             if job.stage is JobStage.FORWARDED and job.asked[-1] in gone:
                 self._forward_failed(job, f"{job.asked[-1]} left the cluster while handling the request")
 
-    def _peer_said(self, event: PeerSaid) -> None:
+    def _on_peer_message(self, event: PeerSaid) -> None:
         match event.message:
             case ShareRecords():
                 going_on = {job.record.key for job in self._jobs.values()}
-                self._history.take(event.message, going_on, self._wall())
+                self._history.merge(event.message, going_on, self._wall())
                 if event.message.asks:
-                    self._history.tell(event.sender)
+                    self._history.send_to(event.sender)
                     self._repeat_requests((event.sender,))  # the restarted controller has lost earlier requests
             case ForwardRequest():
-                self._asked_by_member(RemoteWaiter(event.sender, event.message.key), event.message)
+                self._on_forwarded_request(RemoteWaiter(event.sender, event.message.key), event.message)
             case ForwardResult():
                 key = event.message.key
                 job = next((each for each in self._jobs.values() if each.record.key == key), None)
@@ -235,18 +237,18 @@ class Fencer:
                 else:
                     self._forward_failed(job, f"on {event.sender}: {event.message.reason}")
             case ResetYourself(life):
-                if life == self._lives.get(self._node):
+                if life == self._generations.get(self._node):
                     reason = f"{event.sender} requested self-fencing because no device can fence this node"
                     self._out.append(ResetOrdered(reason))
 
-    def _asked_by_member(self, waiter: RemoteWaiter, message: ForwardRequest) -> None:
+    def _on_forwarded_request(self, waiter: RemoteWaiter, message: ForwardRequest) -> None:
         """Fence on behalf of another member. A repeated request is not executed again, but its reply is resent."""
         if answer := self._answered.get(waiter):
             self._out.append(SendFencer((waiter.sender,), answer))
         elif not any(waiter in job.waiters for job in self._jobs.values()):
-            life = max(message.life, self._lives.get(message.target, 0))
-            if message.life and message.client == CLUSTER and self._is_outlived(message.target, message.life):
-                self._answer(waiter, message.target, message.action, False, "", _BACK)
+            life = max(message.life, self._generations.get(message.target, 0))
+            if message.life and message.client == CLUSTER and self._has_restarted(message.target, message.life):
+                self._answer(waiter, message.target, message.action, False, "", _REJOINED)
                 return
             self._enlist(
                 waiter, message.target, message.action, message.timeout_ms, message.delay_ms, message.client, life,
@@ -256,7 +258,7 @@ class Fencer:
     # Requests
 
     def _requested(self, event: FenceRequested) -> None:
-        waiter, life = LocalWaiter(event.id), self._lives.get(event.target, 0)
+        waiter, life = LocalWaiter(event.id), self._generations.get(event.target, 0)
         self._enlist(
             waiter, event.target, event.action, event.timeout_ms, event.delay_ms, event.client, life, event.why
         )
@@ -286,7 +288,7 @@ class Fencer:
             # running node would be recorded as fenced.
             if same and (not job.begun or job.life == life):
                 if isinstance(waiter, RemoteWaiter) and job.stage is JobStage.FORWARDED:
-                    self._answer(waiter, target, action, False, "", _HELPLESS)
+                    self._answer(waiter, target, action, False, "", _ALREADY_FORWARDED)
                 else:
                     job.waiters.append(waiter)
                     job.keys += [waiter.key] if isinstance(waiter, RemoteWaiter) else []
@@ -308,11 +310,11 @@ class Fencer:
         job = FencingJob(number, target, action, timeout_ms, delay_ms, record, [waiter], keys, life, client != CLUSTER)
         self._jobs[number] = job
         if job.local:
-            self._history.keep(record)
+            self._history.publish(record)
         text = f"Fencing of {target} requested{': ' if why else ''}{why}"
         self._note("notice", "fence.asked", text, target=target, action=action, client=client)
 
-    def _start_what_can(self) -> None:
+    def _start_queued_jobs(self) -> None:
         """Start queued jobs, at most one per target, or one in total without concurrent fencing.
 
         This runs at the end of each event and never while a job is finishing, because a started job may finish
@@ -336,11 +338,11 @@ class Fencer:
         job.stage = JobStage.GATHERING
         if not self._device_registry.devices:
             job.problems.append("no fencing device is configured")
-        job.inquiry = Inquiry(self._device_registry, self._runs, job.number, job.target)
+        job.inquiry = DeviceSearch(self._device_registry, self._runs, job.number, job.target)
         self._inquire(job, job.inquiry)
 
-    def _inquire(self, job: FencingJob, inquiry: Inquiry) -> None:
-        if inquiry.go_on():
+    def _inquire(self, job: FencingJob, inquiry: DeviceSearch) -> None:
+        if inquiry.advance():
             self._plan(job, inquiry.reaching)
 
     def _plan(self, job: FencingJob, usable: list[Device]) -> None:
@@ -350,7 +352,7 @@ class Fencer:
                 job.action,
                 usable,
                 on_target=is_same_node(job.target, self._node),
-                is_up=self._is_here(job.target),
+                is_up=self._is_member(job.target),
             )
         except UnreadableLevel as error:
             job.problems.append(str(error))
@@ -364,14 +366,14 @@ class Fencer:
         if device is not None and not delay_ms and not device.has_delay:
             delay_ms = job.head_start_ms
             if delay_ms:
-                self._look(job, device)
-        self._go_on_after(job, delay_ms)
+                self._query_power_status(job, device)
+        self._continue_after(job, delay_ms)
 
     def _device_delay_ms(self, job: FencingJob) -> int:
         """Return the delay of the first device in the job's next alternative."""
         return job.plan[0][0].device.delay_ms(job.target, self._chance) if job.plan and job.action != "on" else 0
 
-    def _go_on_after(self, job: FencingJob, delay_ms: int) -> None:
+    def _continue_after(self, job: FencingJob, delay_ms: int) -> None:
         if delay_ms > 0:
             job.stage = JobStage.DELAYING
             self._note("info", "fence.delay", f"fencing of {job.target} starts after its delay", delay_ms=delay_ms)
@@ -379,7 +381,7 @@ class Fencer:
         else:
             self._next_alternative(job)
 
-    def _look(self, job: FencingJob, device: Device) -> None:
+    def _query_power_status(self, job: FencingJob, device: Device) -> None:
         """Query the target's power status, because the fencing delay can be skipped if it is already off."""
         parameters = self._device_registry.parameters(device, "status", job.target)
         self._runs.begin(job.number, "look", device, "status", parameters, job.head_start_ms)
@@ -408,7 +410,7 @@ class Fencer:
     def _begin(self, job: FencingJob) -> None:
         """Mark that the target may be reset from now on. A success applies to its currently known incarnation."""
         job.begun = True
-        job.life = max(job.life, self._lives.get(job.target, 0))
+        job.life = max(job.life, self._generations.get(job.target, 0))
 
     def _act(self, job: FencingJob, attempt: FencingAttempt) -> None:
         step = attempt.step
@@ -417,10 +419,10 @@ class Fencer:
             self._finish(job, ok=True, device=",".join(attempt.devices), by=self._node, reason="")
             return
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
-        if attempt.is_patient:
-            parameters |= self._device_registry.patience(step.device, attempt.left_ms)
+        if attempt.uses_full_timeout:
+            parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
-        self._tell_who(job, self._node, step.device.id)
+        self._record_executor(job, self._node, step.device.id)
 
     def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str) -> None:
         text = f"{run.action} by {run.device.id}: {problem}"
@@ -433,18 +435,18 @@ class Fencer:
             self._act(job, attempt)
         else:
             job.problems.append(text)
-            self._go_on_after(job, self._device_delay_ms(job))
+            self._continue_after(job, self._device_delay_ms(job))
 
     def _forward(self, job: FencingJob) -> None:
         """Forward a job to the next member, or fall back to the watchdog.
 
         If the devices changed, retry locally first.
         """
-        if not job.by_people and self._is_outlived(job.target, job.life):
-            self._finish(job, ok=False, device="", by=self._node, reason=_BACK, needless=True)
+        if not job.by_people and self._has_restarted(job.target, job.life):
+            self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
             return
         if job.outdated:
-            job.look_again()
+            job.restart()
             self._start(job)
             return
         others = [
@@ -455,7 +457,7 @@ class Fencer:
         # Only `on` is ever forwarded to the target. Try it first, because some devices can unfence only from there.
         others.sort(key=lambda member: not is_same_node(member, job.target))
         if not job.local or not others:
-            self._leave_to_target(job)
+            self._fall_back_to_watchdog(job)
             return
         # Reply to forwarded requests first, so that two members never wait for each other.
         for waiter in [waiter for waiter in job.waiters if isinstance(waiter, RemoteWaiter)]:
@@ -465,13 +467,13 @@ class Fencer:
         self._begin(job)
         job.asked.append(others[0])
         limit = job.timeout_ms * 3 + DEFAULT_QUERY_TIMEOUT_MS * 2 + job.delay_ms
-        self._tell_who(job, others[0], "")
+        self._record_executor(job, others[0], "")
         self._out.append(SendFencer((others[0],), self._forward_request(job)))
         self._out.append(SetTimer(job.forward_timer, Milliseconds(self._now + limit)))
 
     # Watchdog fencing
 
-    def _leave_to_target(self, job: FencingJob) -> None:
+    def _fall_back_to_watchdog(self, job: FencingJob) -> None:
         """Fall back to watchdog fencing after all devices and members have failed, or else fail the job.
 
         For a forwarded request, the requester waits for the watchdog instead, unless it is the target itself.
@@ -485,14 +487,14 @@ class Fencer:
             except NotCertain as reason:
                 job.problems += [str(reason)] if str(reason) else []
             else:
-                self._begin_own_reset(job, promise)
+                self._begin_watchdog_fencing(job, promise)
                 return
         self._finish(job, ok=False, device="", by=self._node, reason="; ".join(job.problems))
 
-    def _begin_own_reset(self, job: FencingJob, promise: OwnReset) -> None:
+    def _begin_watchdog_fencing(self, job: FencingJob, promise: WatchdogPromise) -> None:
         job.stage = JobStage.OWN_RESET
-        self._tell_who(job, WATCHDOG, WATCHDOG)
-        if self._is_here(job.target):
+        self._record_executor(job, WATCHDOG, WATCHDOG)
+        if self._is_member(job.target):
             # The target is still a member and keeps feeding its watchdog, so ask it to reset.
             self._begin(job)
             limit = Milliseconds(self._now + job.timeout_ms)
@@ -500,20 +502,20 @@ class Fencer:
             return
         job.begun = False  # all earlier attempts have failed by now
         text = f"Waiting for the lost node {job.target} to be reset by its watchdog"
-        if self._own_resets.disbelieves(promise):
+        if self._own_resets.is_timeout_too_short(promise):
             text += f"; fencing-watchdog-timeout is too short for its watchdog timeout of {promise.watchdog_ms} ms"
         self._note("notice", "fence.own_reset", text, target=job.target)
-        self._await_own_reset(job)
+        self._await_watchdog_reset(job)
 
-    def _is_here(self, target: str) -> bool:
+    def _is_member(self, target: str) -> bool:
         return any(is_same_node(member, target) for member in self._members)
 
-    def _await_own_reset(self, job: FencingJob) -> None:
+    def _await_watchdog_reset(self, job: FencingJob) -> None:
         """Complete the job if the target's watchdog must have fired by now, or set a timer for that time."""
-        if self._is_here(job.target):
-            if not job.begun or self._is_outlived(job.target, job.life):
+        if self._is_member(job.target):
+            if not job.begun or self._has_restarted(job.target, job.life):
                 why = "it has rejoined the cluster"
-                if self._is_outlived(job.target, job.life):
+                if self._has_restarted(job.target, job.life):
                     # A restart of the cluster software looks the same as a reboot, so this is no confirmation.
                     why = "it restarted and rejoined before the watchdog timeout, so its reset is unconfirmed"
                 self._finish(job, ok=False, device="", by=self._node, reason=why, needless=True)
@@ -528,11 +530,11 @@ class Fencer:
         else:
             self._out.append(SetTimer(job.reset_timer, at))
 
-    def _tell_who(self, job: FencingJob, by: str, device: str) -> None:
+    def _record_executor(self, job: FencingJob, by: str, device: str) -> None:
         """Record in the history which node and device are executing the job."""
         if job.local:
             job.record = replace(job.record, executed_by=by, device=device)
-            self._history.keep(job.record)
+            self._history.publish(job.record)
 
     def _forward_request(self, job: FencingJob) -> ForwardRequest:
         record = job.record
@@ -564,10 +566,10 @@ class Fencer:
             run, effects = self._runs.end(number)
             self._out += effects
             if run is not None:
-                self._doubt(run)
+                self._track_orphaned_run(run)
                 self._settle(run, None, "", "the executor that ran the agent died")
 
-    def _doubt(self, run: DeviceRun) -> None:
+    def _track_orphaned_run(self, run: DeviceRun) -> None:
         """Record that an agent's result was lost, so its device may still fence the target until the timeout."""
         job = self._jobs.get(run.job)
         if run.purpose == "act" and run.action != "on" and run.started is not None and job is not None:
@@ -584,7 +586,7 @@ class Fencer:
     def _settle(self, run: DeviceRun, exit_code: int | None, output: str, errors: str) -> None:
         """Pass the result of an agent run to the jobs that are waiting for it."""
         if run.purpose == "metadata":
-            self._learn(run, exit_code, output)
+            self._on_metadata(run, exit_code, output)
             return
         job = self._jobs.get(run.job)
         if job is None:
@@ -607,15 +609,15 @@ class Fencer:
         else:
             self._step_failed(job, job.attempt, run, describe_end(exit_code, errors or output))
 
-    def _learn(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
+    def _on_metadata(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
         device = run.device
         try:
-            self._device_registry.learn(device, exit_code, output)
+            self._device_registry.store_metadata(device, exit_code, output)
         except MetadataError as error:
             text = f"cannot read the metadata of {device.agent}: {error}"
             self._note("warning", "fence.metadata", text, device=device.id, agent=device.agent)
         for waiting in list(self._jobs.values()):
-            if waiting.inquiry is not None and waiting.inquiry.heard(run.number):
+            if waiting.inquiry is not None and waiting.inquiry.run_finished(run.number):
                 self._inquire(waiting, waiting.inquiry)
 
     def _timer_fired(self, name: str) -> None:
@@ -634,10 +636,10 @@ class Fencer:
             self._next_alternative(job)
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time")
-        elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_here(job.target):
+        elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):
             self._finish(job, ok=False, device="", by=self._node, reason="it did not reset itself when requested")
         elif kind == "reset" and job.stage is JobStage.OWN_RESET:
-            self._await_own_reset(job)
+            self._await_watchdog_reset(job)
 
     # Completion
 
@@ -654,11 +656,11 @@ class Fencer:
             return
         for job in list(self._jobs.values()):
             if is_same_node(job.target, event.target) and job.action != "on":
-                job.life = self._lives.get(event.target, 0)
+                job.life = self._generations.get(event.target, 0)
                 self._finish(job, ok=True, device=MANUAL, by=event.client, reason="")
-        wall, life = self._wall(), self._lives.get(event.target, 0)
+        wall, life = self._wall(), self._generations.get(event.target, 0)
         self._last_job += 1
-        self._history.keep(
+        self._history.publish(
             FenceRecord(
                 key=self._key(self._last_job), target=event.target, action="off", state=FencingState.SUCCESS,
                 origin=self._node, client=event.client, executed_by=self._node, device=MANUAL, asked_at=wall,
@@ -682,7 +684,7 @@ class Fencer:
         ]
         # A local request that joined another member's request shares that request's record.
         if job.local and (not any(ended) or self._history.has(job.record.key)):
-            self._history.keep(
+            self._history.publish(
                 replace(
                     job.record, state=FencingState.ended(well=ok), executed_by=by, device=device,
                     completed_at=self._wall(), reason=reason, life=job.life if ok else 0,

@@ -35,12 +35,12 @@ class FencingHistory:
         """Return all records, sorted by request time."""
         return tuple(sorted(self._records.values(), key=lambda record: (record.asked_at, record.key)))
 
-    def keep(self, record: FenceRecord) -> None:
+    def publish(self, record: FenceRecord) -> None:
         """Store a locally created or updated record, and send it to the other members."""
         if self._put(record) and len(self._members) > 1:
             self._out.append(SendFencer((), ShareRecords((record,), fresh=True)))
 
-    def take(self, said: ShareRecords, going_on: set[str], now: WallSeconds) -> None:
+    def merge(self, said: ShareRecords, going_on: set[str], now: WallSeconds) -> None:
         """Merge records from another member. `going_on` contains the keys of this node's active jobs."""
         self._forget(said.cleaned)
         for record in said.records:
@@ -67,7 +67,7 @@ class FencingHistory:
         if record is None or record.state.is_over or (not ok and record.origin in self._members):
             return False
         done = replace(record, executed_by=by, device=device, completed_at=now, reason=reason)
-        self.keep(replace(done, state=FencingState.ended(well=ok), life=life if ok else 0))
+        self.publish(replace(done, state=FencingState.ended(well=ok), life=life if ok else 0))
         return True
 
     def lose(self, member: str, now: WallSeconds) -> None:
@@ -78,14 +78,14 @@ class FencingHistory:
             if record.origin not in self._members and record.executed_by not in self._members:
                 self._give_up(record, f"{member} left the cluster", now)
 
-    def ask(self, others: tuple[str, ...]) -> None:
+    def request_from(self, others: tuple[str, ...]) -> None:
         """Request the history after this controller has started.
 
         Peers send it unasked only if the node itself is new.
         """
         self._out.append(SendFencer(others, ShareRecords((), asks=True)))
 
-    def tell(self, member: str) -> None:
+    def send_to(self, member: str) -> None:
         """Send the complete history to a member."""
         if self._records or self._cleaned:
             self._out.append(SendFencer((member,), ShareRecords(self.records(), tuple(self._cleaned))))
@@ -110,7 +110,7 @@ class FencingHistory:
         self._out.append(SendFencer((), ShareRecords((), keys)))
 
     def _give_up(self, record: FenceRecord, reason: str, now: WallSeconds) -> None:
-        self.keep(replace(record, state=FencingState.FAILED, completed_at=now, reason=reason))
+        self.publish(replace(record, state=FencingState.FAILED, completed_at=now, reason=reason))
 
     def _forget(self, keys: tuple[str, ...]) -> None:
         for key in keys:
@@ -130,10 +130,10 @@ class FencingHistory:
         while len(self._records) > MAX_RECORDS:
             del self._records[self.records()[0].key]
         self._out.append(RecordChanged(record))
-        self._heed(record)
+        self._detect_own_fencing(record)
         return True
 
-    def _heed(self, record: FenceRecord) -> None:
+    def _detect_own_fencing(self, record: FenceRecord) -> None:
         """Report if a record claims that this running incarnation was fenced, since peers will start its resources.
 
         This happens if a device fenced the wrong machine or only cut off storage, or after a mistaken manual

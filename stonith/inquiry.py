@@ -6,7 +6,7 @@ from stonith.hosts import in_static_list
 from stonith.runs import DeviceRun, DeviceRuns, describe_end
 
 
-class Inquiry:
+class DeviceSearch:
     """A search for the devices that can fence one target, with its results and pending calls.
 
     An inconclusive `list` call is followed by `status`. A device that never gives a clear result is not used.
@@ -22,7 +22,7 @@ class Inquiry:
         """Whether each device can fence the target."""
         self._asked_status: dict[str, int] = {}
         """The number of `status` calls made to each device."""
-        self._wanted = ask_strangers(device_registry, runs)
+        self._wanted = fetch_missing_metadata(device_registry, runs)
         """The numbers of the pending agent runs. Their order does not matter."""
 
     @property
@@ -30,7 +30,7 @@ class Inquiry:
         """The devices that can fence the target, in configuration order."""
         return [device for device in self._device_registry.devices if self._reaches.get(device.id)]
 
-    def go_on(self) -> bool:
+    def advance(self) -> bool:
         """Query the undecided devices once all metadata is available. Return whether the search is complete."""
         if self._wanted:
             return False
@@ -48,7 +48,7 @@ class Inquiry:
                     self._ask_status(device)
         return not self._wanted
 
-    def heard(self, run: int) -> bool:
+    def run_finished(self, run: int) -> bool:
         """Record that an agent run has finished, and return whether this search was waiting for it."""
         if run not in self._wanted:
             return False
@@ -82,9 +82,9 @@ class Inquiry:
         self._wanted.add(self._runs.begin(self._job, "query", device, action, parameters, timeout_ms))
 
 
-def ask_strangers(device_registry: DeviceRegistry, runs: DeviceRuns) -> set[int]:
+def fetch_missing_metadata(device_registry: DeviceRegistry, runs: DeviceRuns) -> set[int]:
     """Request the metadata of all agents that have none cached, and return the run numbers."""
     return {
         runs.metadata_run(device.agent) or runs.begin(0, "metadata", device, "metadata", {}, DEFAULT_QUERY_TIMEOUT_MS)
-        for device in device_registry.strangers()
+        for device in device_registry.without_metadata()
     }

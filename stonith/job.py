@@ -7,7 +7,7 @@ import msgspec
 
 from stonith.attempt import FencingAttempt
 from stonith.device import FenceAction
-from stonith.inquiry import Inquiry
+from stonith.inquiry import DeviceSearch
 from stonith.messages import FenceRecord
 from stonith.plan import Alternative
 
@@ -68,7 +68,7 @@ class FencingJob:
     by_people: bool = False
     """Whether a user or tool requested the job, as opposed to only the cluster."""
     stage: JobStage = JobStage.QUEUED
-    inquiry: Inquiry | None = None
+    inquiry: DeviceSearch | None = None
     """The search for devices that can fence the target, or None before it starts."""
     plan: list[Alternative] = field(default_factory=list)
     attempt: FencingAttempt | None = None
@@ -82,7 +82,7 @@ class FencingJob:
     problems: list[str] = field(default_factory=list)
     """The errors of the failed attempts, which together form the failure reason."""
 
-    def look_again(self) -> None:
+    def restart(self) -> None:
         """Reset the job after a configuration change, so that all devices and members are tried again."""
         self.outdated = False
         self.asked.clear()

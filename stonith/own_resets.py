@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ipc.units import Milliseconds
 from stonith.device import is_same_node
-from stonith.events import DevicesChanged, OwnReset
+from stonith.events import DevicesChanged, WatchdogPromise
 
 FACTOR = 2
 """A node is down this many watchdog timeouts after a majority continued without it.
@@ -18,23 +18,23 @@ class NotCertain(Exception):
     """Watchdog fencing cannot be relied on. The message gives the reason, or is empty if the feature is disabled."""
 
 
-class OwnResets:
+class WatchdogFencing:
     """The watchdog fencing settings and the nodes' reset promises."""
 
     def __init__(self) -> None:
         self._wanted_ms = 0
         self._hosts: tuple[str, ...] | None = None
-        self._nodes: tuple[OwnReset, ...] = ()
+        self._nodes: tuple[WatchdogPromise, ...] = ()
 
     def configure(self, event: DevicesChanged) -> None:
         """Apply the watchdog fencing settings from the CIB."""
         self._wanted_ms, self._hosts = event.watchdog_ms, event.watchdog_hosts
 
-    def know(self, nodes: tuple[OwnReset, ...]) -> None:
+    def set_promises(self, nodes: tuple[WatchdogPromise, ...]) -> None:
         """Replace the known reset promises."""
         self._nodes = nodes
 
-    def promised(self, target: str, life: int) -> OwnReset:
+    def promised(self, target: str, life: int) -> WatchdogPromise:
         """Return the reset promise of a node's incarnation. Raises NotCertain."""
         if not self._wanted_ms:
             raise NotCertain
@@ -45,7 +45,7 @@ class OwnResets:
             raise NotCertain("it has not reported an active watchdog for self-fencing")
         return found
 
-    def disbelieves(self, promise: OwnReset) -> bool:
+    def is_timeout_too_short(self, promise: WatchdogPromise) -> bool:
         """Return whether fencing-watchdog-timeout is too short for a node's watchdog and is therefore overridden."""
         return 0 < self._wanted_ms < FACTOR * promise.watchdog_ms
 

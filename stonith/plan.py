@@ -67,14 +67,16 @@ def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str,
     off = tuple(DeviceStep(device, "off") for device in devices)
     if len(devices) == 1:
         return off
-    return off + tuple(DeviceStep(device, "on", may_fail=True) for device in devices if _comes_back(device, metadata))
+    return off + tuple(
+        DeviceStep(device, "on", may_fail=True) for device in devices if _powers_on_again(device, metadata)
+    )
 
 
 def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
     return metadata[device.agent].supports("reboot") or bool(device.configured_command("reboot"))
 
 
-def _comes_back(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
+def _powers_on_again(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
     """Return whether a reboot should switch this device back on.
 
     It should not if reboot is configured as off, or if the agent cannot reboot. Nor should it if `on` is unfencing,

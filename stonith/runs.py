@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Literal
 
-from ipc.complaint import complaint
+from ipc.complaint import fence_agent_error
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 from stonith.device import AgentAction, Device
@@ -114,7 +114,7 @@ class DeviceRuns:
 
 def describe_end(exit_code: int | None, output: str) -> str:
     """Describe a failed agent call by its error output and exit code."""
-    said = complaint(output)
+    said = fence_agent_error(output)
     if exit_code is None:
         return said or "the agent did not complete"
     ended = f"exit code {exit_code}"

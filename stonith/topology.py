@@ -22,7 +22,7 @@ def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyL
     UnreadableLevel.
     """
     named = [level for level in levels if level.means == "name" and is_same_node(level.target, target)]
-    found = named or [level for level in levels if level.means != "name" and _means(level, target)]
+    found = named or [level for level in levels if level.means != "name" and _matches(level, target)]
     if found:
         return sorted(found, key=lambda level: level.index)
     for problem in unreadable(levels):
@@ -49,7 +49,7 @@ def pattern_problem(pattern: str) -> str:
     return ""
 
 
-def _means(level: TopologyLevel, target: str) -> bool:
+def _matches(level: TopologyLevel, target: str) -> bool:
     if level.means == "attribute":
         return is_same_node(level.target, target)
     return not pattern_problem(level.target) and posix_pattern(level.target).is_in(target)

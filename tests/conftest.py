@@ -81,6 +81,6 @@ def _journals_are_whole():
     WorkingCopy.__init__ = begin
     for copy, was, copied in list(made):
         assert serialise(copy.base) == serialise(was), "the base of a working copy was changed"
-        taken_back = copy.document.take_back(0)
+        taken_back = copy.document.undo_for_redo(0)
         assert serialise(copy.cib) == serialise(copied), "a working copy was changed behind its journal"
         copy.document.reverse(taken_back)  # it may belong to a fixture that lives on

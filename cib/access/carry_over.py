@@ -22,7 +22,7 @@ from cib.values.reports import Report
 from cib.values.section_names import CONFIGURATION_SECTIONS
 
 
-def edit_as_seen(
+def edit_filtered_copy(
     access: Access, document: Document, request: Request, edit: Callable[[Document], object]
 ) -> tuple[Report, ...]:
     """Run `edit` on the part of the document that the user may read, and apply the same changes to the document.
@@ -38,14 +38,14 @@ def edit_as_seen(
     without = "status" if within in CONFIGURATION_SECTIONS else "configuration" if within == "status" else ""
     copy = ReadableCopy(document, access.marks, without=without, remembering=True)
     if by_section:
-        _open(copy, document, request)
-    carrying = _CarryingOver(access, copy, document)
+        _ensure_section(copy, document, request)
+    carrying = _EditTransfer(access, copy, document)
     edit(copy.document)
-    carrying.carry()
+    carrying.apply()
     return missing_references(copy.document.root, carrying.references, document.root.get("validate-with", ""))
 
 
-def _open(copy: ReadableCopy, document: Document, request: Request) -> None:
+def _ensure_section(copy: ReadableCopy, document: Document, request: Request) -> None:
     """Add the request's section to the filtered copy. A user may be allowed to write into a hidden section."""
     whole = request.section in ("", "cib", "all")
     name = "status" if whole and request.op == "replace" else request.section
@@ -53,10 +53,10 @@ def _open(copy: ReadableCopy, document: Document, request: Request) -> None:
     if section is None and name in CONFIGURATION_SECTIONS:
         section = document.section("configuration")
     if section is not None:
-        copy.open_way(section)
+        copy.ensure_section(section)
 
 
-class _CarryingOver:
+class _EditTransfer:
     def __init__(self, access: Access, copy: ReadableCopy, document: Document) -> None:
         self._access = access
         self._copy = copy.document
@@ -76,7 +76,7 @@ class _CarryingOver:
         self.references: list[Reference] = []
         """The references that new elements and attributes make to other elements."""
 
-    def carry(self) -> None:
+    def apply(self) -> None:
         """Apply the changes in the copy's journal to the real document."""
         for entry in self._copy.entries_since(0):
             if isinstance(entry, AttributesChanged):
@@ -86,7 +86,7 @@ class _CarryingOver:
                 self._lifted[entry.node] = None
             elif (parent := entry.node.getparent()) is not None:
                 self._parents[parent] = None
-        self._take_along()
+        self._find_moved_elements()
         for element in self._before:
             if element in self._originals and self._copy.contains(element):
                 self._set_attributes(self._originals[element], self._attributes_before(element), element)
@@ -94,7 +94,7 @@ class _CarryingOver:
             if parent in self._originals and self._copy.contains(parent):
                 self._arrange(self._originals[parent], parent)
 
-    def _take_along(self) -> None:
+    def _find_moved_elements(self) -> None:
         """Find elements with hidden content that the user moved, such as a resource moved into a group.
 
         Treating such a move as a deletion and a creation would lose the hidden content.
@@ -158,10 +158,10 @@ class _CarryingOver:
             elif original is None:
                 if successors := gone.get(self._key(child)):
                     original = successors.pop(0)
-                    self._become(original, child)
+                    self._update_to_match(original, child)
                     unsettled.add(original)
                 elif (hidden := self._hidden(parent, child)) is not None:
-                    self._enter(hidden, child)
+                    self._insert_into_hidden(hidden, child)
                     continue
                 elif any(inside in self._taken for inside in child.iterdescendants("*")):
                     original = shell_of(child)
@@ -180,7 +180,7 @@ class _CarryingOver:
         self._place(parent, order, unsettled)
         for original, child in unfilled:
             if child in self._taken:
-                self._become(original, child)
+                self._update_to_match(original, child)
             else:
                 self._arrange(original, child)
 
@@ -190,7 +190,7 @@ class _CarryingOver:
             return "", shown.text
         return name_of(shown), self._attributes_before(shown).get("id")
 
-    def _become(self, original: Element, wanted: Element) -> None:
+    def _update_to_match(self, original: Element, wanted: Element) -> None:
         """Update an original element to match `wanted`, which replaced its copy."""
         if not is_comment(wanted):
             self._set_attributes(original, self._attributes_before(self._shown[original]), wanted)
@@ -203,7 +203,7 @@ class _CarryingOver:
         alike = (child for child in parent.iterchildren(name_of(wanted)) if child.get("id") == wanted.get("id"))
         return next((child for child in alike if child not in self._shown), None)
 
-    def _enter(self, hidden: Element, wanted: Element) -> None:
+    def _insert_into_hidden(self, hidden: Element, wanted: Element) -> None:
         """Insert the children of `wanted` into a hidden element. The user may have write access to them."""
         if len(wanted) == 0 or any(name != "id" for name in wanted.attrib):
             raise self._access.refusal(f"create {described(wanted)}")

@@ -36,13 +36,13 @@ def check_changes(access: Access, document: Document, entries: list[JournalEntry
     `access` holds the user's permissions before the changes. Return the permissions after them.
     """
     following = access_for(document, access.subject)
-    judgement = _Judgement(access, document, entries, following)
-    judgement.judge()
+    judgement = _WriteCheck(access, document, entries, following)
+    judgement.check()
     judgement.compare_rights(following)
     return following
 
 
-class _Judgement:
+class _WriteCheck:
     def __init__(
         self, access: Access, document: Document, entries: list[JournalEntry], following: Access | None
     ) -> None:
@@ -66,7 +66,7 @@ class _Judgement:
 
     def _read(self, entry: JournalEntry) -> None:
         if isinstance(entry, AttributesChanged):
-            self._before.setdefault(entry.element, _lasting(entry.before))
+            self._before.setdefault(entry.element, _without_update_count(entry.before))
         elif is_comment(entry.node):
             parent = entry.parent if isinstance(entry, Removed) else entry.node.getparent()
             if parent is not None:
@@ -78,27 +78,27 @@ class _Judgement:
         elif entry.node not in self._homes:
             self._new[entry.node] = None
 
-    def judge(self) -> None:
+    def check(self) -> None:
         """Raise `AccessDeniedError` for the first change that the ACLs forbid."""
         new = [node for node in self._new if self._document.contains(node)]
-        successors = _Waiting((node.getparent(), node) for node in new)
+        successors = _ReplacementCandidates((node.getparent(), node) for node in new)
         for old, home in self._homes.items():
             if self._document.contains(old):
                 self._moved(old, old, home)
                 continue
-            successor = successors.take(home, old)
-            if successor is not None and not self._stands_at_the_place_of(old, successor):
+            successor = successors.pop_match(home, old)
+            if successor is not None and not self._has_same_position(old, successor):
                 self._moved(old, successor, home)
-            self._follow(old, successor)
+            self._check_replacement(old, successor)
         for element in {**self._before, **self._commented}:
             if not self._stays(element):
                 continue
-            if element in self._commented or _lasting(attributes_of(element)) != self._before[element]:
+            if element in self._commented or _without_update_count(attributes_of(element)) != self._before[element]:
                 self._changed(element, element)
-        for node in successors.left():
+        for node in successors.unmatched():
             self._created(node)
 
-    def _stands_at_the_place_of(self, old: Element, successor: Element) -> bool:
+    def _has_same_position(self, old: Element, successor: Element) -> bool:
         following = self._following[old]
         # If the next sibling was removed too, that removal is checked separately.
         gone = following is not None and not self._document.contains(following)
@@ -107,16 +107,16 @@ class _Judgement:
     def _moved(self, old: Element, element: Element, home: Element) -> None:
         if element.getparent() is not home and old is element:
             # A move to another parent counts as a removal plus a creation.
-            if not self._was(old).write:
+            if not self._rights_before(old).write:
                 raise self._refusal("remove", old)
-            if not self._is(element).write:
+            if not self._rights_after(element).write:
                 raise self._access.refusal(f"create {described(element)}")
             return
-        was = self._was(old).write or self._was(home).write
-        if not (was and (self._is(element).write or self._is(home).write)):
+        was = self._rights_before(old).write or self._rights_before(home).write
+        if not (was and (self._rights_after(element).write or self._rights_after(home).write)):
             raise self._refusal("move", old)
 
-    def _was(self, element: Element, marks: Marks | None = None) -> Rights:
+    def _rights_before(self, element: Element, marks: Marks | None = None) -> Rights:
         """Return the user's rights to an element before the change. `marks` overrides the permissions used."""
         known = self._access.marks if marks is None else marks
         path: list[Element] = []
@@ -129,34 +129,36 @@ class _Judgement:
             rights = rights_by(known.get(step), rights)
         return rights
 
-    def _is(self, element: Element) -> Rights:
+    def _rights_after(self, element: Element) -> Rights:
         """Return the rights that the user's previous permissions grant to the element in its new state."""
         return rights_in(self._marks, element)
 
-    def _follow(self, old: Element, successor: Element | None) -> None:
+    def _check_replacement(self, old: Element, successor: Element | None) -> None:
         """Check the removal of `old`, or its replacement by `successor`."""
         if successor is None:
-            if not self._was(old).write:
+            if not self._rights_before(old).write:
                 raise self._refusal("remove", old)
             return
-        differs = self._before.get(old, _lasting(attributes_of(old))) != _lasting(attributes_of(successor))
+        differs = self._before.get(old, _without_update_count(attributes_of(old))) != _without_update_count(
+            attributes_of(successor)
+        )
         if differs or _comments(old) != _comments(successor):
             self._changed(old, successor)
-        elif rights_in(self._listed, successor).exceed(self._was(old, self._access.listed)):
-            self._gained()
-        successors = _Waiting((old, child) for child in elements(successor))
+        elif rights_in(self._listed, successor).exceed(self._rights_before(old, self._access.listed)):
+            self._check_escalation()
+        successors = _ReplacementCandidates((old, child) for child in elements(successor))
         for child in elements(old):
-            self._follow(child, successors.take(old, child))
-        for child in successors.left():
+            self._check_replacement(child, successors.pop_match(old, child))
+        for child in successors.unmatched():
             self._created(child)
 
     def _changed(self, old: Element, element: Element) -> None:
-        if not (self._was(old).write and self._is(element).write):
+        if not (self._rights_before(old).write and self._rights_after(element).write):
             raise self._refusal("change", old)
 
     def _created(self, element: Element) -> None:
         parent = element.getparent()
-        self._create(element, NOTHING if parent is None else self._is(parent))
+        self._create(element, NOTHING if parent is None else self._rights_after(parent))
 
     def _create(self, element: Element, inherited: Rights) -> None:
         rights = rights_by(self._marks.get(element), inherited)
@@ -170,7 +172,7 @@ class _Judgement:
 
     def _refusal(self, verb: str, element: Element) -> AccessDeniedError:
         # Do not reveal the name of a hidden element.
-        what = described(element) if self._was(element).read else "hidden parts of the CIB"
+        what = described(element) if self._rights_before(element).read else "hidden parts of the CIB"
         return self._access.refusal(f"{verb} {what}")
 
     # Privilege escalation
@@ -178,12 +180,12 @@ class _Judgement:
     def compare_rights(self, following: Access | None) -> None:
         """Raise `AccessDeniedError` if the change widens the user's own permissions without authority."""
         if self._access.permissions and not _is_tighter(following, self._access):
-            self._gained()
+            self._check_escalation()
         for element in {**self._access.listed, **self._listed}:
             if self._listed.get(element) == self._access.listed.get(element) or not self._stays(element):
                 continue
-            if rights_in(self._listed, element).exceed(self._was(element, self._access.listed)):
-                self._gained()
+            if rights_in(self._listed, element).exceed(self._rights_before(element, self._access.listed)):
+                self._check_escalation()
 
     def _stays(self, element: Element) -> bool:
         """Return whether an element existed before the change and still exists."""
@@ -192,7 +194,7 @@ class _Judgement:
         nearest = next((each for each in around if each in self._new or each in self._homes), None)
         return nearest not in self._new and self._document.contains(element)
 
-    def _gained(self) -> None:
+    def _check_escalation(self) -> None:
         """Reject a gain in permissions unless the user may write the ACL section anyway."""
         if not self._access.writes_lists:
             raise self._access.refusal(_MORE_RIGHTS)
@@ -206,7 +208,7 @@ def _is_tighter(following: Access | None, access: Access) -> bool:
     return all(mark is Mark.DENY for mark, _ in new - old) and all(mark is not Mark.DENY for mark, _ in old - new)
 
 
-class _Waiting:
+class _ReplacementCandidates:
     """New elements that may replace removed ones, indexed by parent, tag and id."""
 
     def __init__(self, placed: Iterable[tuple[Element | None, Element]]) -> None:
@@ -214,17 +216,17 @@ class _Waiting:
         for parent, element in placed:
             self._by_key.setdefault((parent, name_of(element), element.get("id")), []).append(element)
 
-    def take(self, parent: Element, old: Element) -> Element | None:
+    def pop_match(self, parent: Element, old: Element) -> Element | None:
         """Remove and return the new element that replaces `old`, if any."""
         alike = self._by_key.get((parent, name_of(old), old.get("id")))
         return alike.pop(0) if alike else None
 
-    def left(self) -> list[Element]:
+    def unmatched(self) -> list[Element]:
         """Return the new elements that replace no old element."""
         return [element for alike in self._by_key.values() for element in alike]
 
 
-def _lasting(attributes: Attributes) -> dict[str, str]:
+def _without_update_count(attributes: Attributes) -> dict[str, str]:
     """Return the attributes without `num_updates`, which every request increments automatically."""
     return {name: value for name, value in attributes if name != "num_updates"}
 

@@ -16,7 +16,7 @@ from cib.grammar.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
 from cib.tree.xml import Element, elements, finder, name_of
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, base_name
 
-_APART = frozenset({"acls", "nodes", "status"})
+_SKIPPED_SECTIONS = frozenset({"acls", "nodes", "status"})
 """Sections that contain no ids that could be referenced as resources."""
 _BY_ID = REFERENCES_BY_ID | {"obj_ref"}
 _NAMING = {"id-ref"}.union(*(names for tag, names in REFERENCE_ATTRIBUTES.items() if tag != "acl_permission"))
@@ -34,20 +34,20 @@ _MEMBERS = {tag: (kind.members, kind.least) for tag, kind in OBJECTS.items() if 
 """Maps a container's tag to the tag of its members and their minimum number."""
 
 
-def deny_traces(document: Document, marks: Marks) -> None:
+def deny_references(document: Document, marks: Marks) -> None:
     """Add a deny mark to every element that would reveal a denied part of the configuration."""
     configuration = document.section("configuration")
-    denied = [element for element, mark in marks.items() if Mark.DENY in mark and not _stands_apart(element)]
+    denied = [element for element, mark in marks.items() if Mark.DENY in mark and not _is_in_skipped_section(element)]
     if configuration is None or not denied:
         return
-    traces = _Traces(configuration, marks)
+    traces = _ReferenceHider(configuration, marks)
     traces.follow(denied)
     if traces.resources:
-        for element in _told_by_nodes(document, traces.resources):
+        for element in _node_records(document, traces.resources):
             traces.hide(element)
 
 
-class _Traces:
+class _ReferenceHider:
     """Hides the elements that refer to denied elements, directly or transitively."""
 
     def __init__(self, configuration: Element, marks: Marks) -> None:
@@ -56,7 +56,7 @@ class _Traces:
         self._marks = marks
         self._references: dict[str, list[Element]] = {}
         for section in elements(configuration):
-            for element in _referring(section) if section.tag not in _APART else ():
+            for element in _referring(section) if section.tag not in _SKIPPED_SECTIONS else ():
                 for identity in _named_by(element):
                     self._references.setdefault(identity, []).append(element)
 
@@ -73,7 +73,7 @@ class _Traces:
                         self.hide(reference)
                         waiting.append(reference)
             # Check each container once per round, because it may have thousands of members.
-            waiting = [element for element in around if self._is_nothing(element)]
+            waiting = [element for element in around if self._has_too_few_members(element)]
             for element in waiting:
                 self.hide(element)
 
@@ -86,7 +86,7 @@ class _Traces:
     def _ids(self, element: Element) -> Iterator[str]:
         """Yield the ids of a denied element and of the descendants that inherit the denial."""
         name, identity = name_of(element), element.get("id")
-        if name in _APART:
+        if name in _SKIPPED_SECTIONS:
             return
         if identity is not None and name not in _BY_ID:
             if name == "primitive":
@@ -96,7 +96,7 @@ class _Traces:
             if Mark.DENY in self._marks.get(child, Mark.DENY):
                 yield from self._ids(child)
 
-    def _is_nothing(self, element: Element) -> bool:
+    def _has_too_few_members(self, element: Element) -> bool:
         """Return whether a container has fewer visible members than it requires."""
         name, least = _MEMBERS[name_of(element)]
         members = [] if self._is_hidden(element) else list(element.iterdescendants(name))
@@ -110,8 +110,8 @@ class _Traces:
         return Mark.DENY in nearest and all(mark is None or Mark.DENY in mark for mark in inside)
 
 
-def _stands_apart(element: Element) -> bool:
-    return any(above.tag in _APART for above in element.iterancestors())
+def _is_in_skipped_section(element: Element) -> bool:
+    return any(above.tag in _SKIPPED_SECTIONS for above in element.iterancestors())
 
 
 def _named_by(element: Element) -> Iterator[str]:
@@ -126,7 +126,7 @@ def _named_by(element: Element) -> Iterator[str]:
             yield identity
 
 
-def _told_by_nodes(document: Document, resources: set[str]) -> list[Element]:
+def _node_records(document: Document, resources: set[str]) -> list[Element]:
     """Return the operation histories and node attributes that belong to the given resources."""
     found = []
     status, nodes = document.section("status"), document.section("nodes")

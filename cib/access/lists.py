@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from cib.access.hidden_references import deny_traces
+from cib.access.hidden_references import deny_references
 from cib.access.marks import NOTHING as NOTHING
 from cib.access.marks import Mark, Marks, rights_by, rights_in
 from cib.access.marks import Rights as Rights
@@ -87,7 +87,7 @@ class Access:
             for element in select_marked(document.root, xpath):
                 listed[element] = listed.get(element, Mark(0)) | mark
         marks = dict(listed)
-        deny_traces(document, marks)
+        deny_references(document, marks)
         return listed, marks
 
     def sees_all(self, document: Document) -> bool:
@@ -120,17 +120,17 @@ class Access:
         )
 
 
-def are_in_force(document: Document, subject: Subject) -> bool:
+def acls_apply(document: Document, subject: Subject) -> bool:
     """Return whether ACLs are enabled and the user is not exempt from them."""
     return subject.user not in EXEMPT and cluster_options(document).enable_acl
 
 
 def access_for(document: Document, subject: Subject) -> Access | None:
     """Return the user's permissions in this document, or None if ACLs do not apply."""
-    return Access(document, subject) if are_in_force(document, subject) else None
+    return Access(document, subject) if acls_apply(document, subject) else None
 
 
-def part_for(document: Document, subject: Subject) -> Part | None:
+def restrictions_for(document: Document, subject: Subject) -> Part | None:
     """Return a summary of a restricted user's write access, or None if the user may read everything."""
     access = access_for(document, subject)
     if access is None or access.sees_all(document):
@@ -162,7 +162,7 @@ def may_write_something(document: Document, subject: Subject) -> bool:
 
     This is cheap because no XPath is evaluated.
     """
-    if not are_in_force(document, subject) or document.section("acls") is None:
+    if not acls_apply(document, subject) or document.section("acls") is None:
         return True
     return any(mark is Mark.WRITE for mark, _ in _permissions(document, subject))
 

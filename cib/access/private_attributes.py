@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cib.access.lists import Access, Subject, are_in_force
+from cib.access.lists import Access, Subject, acls_apply
 from cib.access.marks import NOTHING, Rights
 from cib.document import Document
 from cib.tree.xml import Element, add_element
@@ -16,15 +16,15 @@ def rights_to(document: Document, subject: Subject, attributes: Sequence[tuple[s
 
     Raise `CostlyExpression` if a permission's XPath is too expensive to evaluate.
     """
-    if not attributes or not are_in_force(document, subject):
+    if not attributes or not acls_apply(document, subject):
         return [Rights(read=True, write=True)] * len(attributes)
     supposed = document.copy()
-    pairs = [_entered(supposed, *attribute) for attribute in attributes]
+    pairs = [_insert_attribute(supposed, *attribute) for attribute in attributes]
     access = Access(supposed, subject)
     return [NOTHING if pair is None else access.rights_of(pair) for pair in pairs]
 
 
-def _entered(document: Document, node_id: str, name: str, value: str) -> Element | None:
+def _insert_attribute(document: Document, node_id: str, name: str, value: str) -> Element | None:
     """Insert an attribute into the status section and return its element, or None if that is impossible."""
     status = document.section("status")
     if status is None:

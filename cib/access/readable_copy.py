@@ -57,7 +57,7 @@ class ReadableCopy:
                 shown.remove(below)
         return rights.read or len(shown) > 0
 
-    def open_way(self, section: Element) -> None:
+    def ensure_section(self, section: Element) -> None:
         """Add a hidden section and its ancestors to the copy as empty elements. Their existence is not a secret."""
         parent = self.document.root
         for original in reversed([section, *section.iterancestors()][:-1]):

@@ -15,7 +15,7 @@ from cib.values.reports import Report
 _OF_OTHERS = "the error is in a part of the CIB that user {} is not allowed to read"
 
 
-def told_to(subject: Subject, document: Document, requests: Sequence[Request], error: SchemaError) -> SchemaError:
+def filter_error(subject: Subject, document: Document, requests: Sequence[Request], error: SchemaError) -> SchemaError:
     """Return a validation error with only the reports that the requesting user may see.
 
     A restricted user sees a report only if all values in it are readable or came from the user's own requests.
@@ -23,10 +23,10 @@ def told_to(subject: Subject, document: Document, requests: Sequence[Request], e
     access = access_for(document, subject)
     if access is None or access.sees_all(document):
         return error
-    known = set(_words(ReadableCopy(document, access.marks).document.root))
+    known = set(_names_and_values(ReadableCopy(document, access.marks).document.root))
     for request in requests:
         try:
-            known.update(_words(parse_input(request.xml, request.op)) if request.xml else ())
+            known.update(_names_and_values(parse_input(request.xml, request.op)) if request.xml else ())
         except CibError:
             continue
     told = tuple(report for report in map(_without_others, error.reports) if _mentioned(report) <= known)
@@ -36,7 +36,7 @@ def told_to(subject: Subject, document: Document, requests: Sequence[Request], e
     return limited
 
 
-def _words(root: Element) -> Iterator[str]:
+def _names_and_values(root: Element) -> Iterator[str]:
     for element in root.iter("*"):
         yield str(element.tag)
         for name, value in element.items():

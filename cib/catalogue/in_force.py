@@ -8,7 +8,7 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.values.scalars import boolean_or, interval_ms_or, is_true, leading_integer, milliseconds_to_seconds, score_or
 
 
-class OptionsInForce:
+class EffectiveOptions:
     """Typed access to cluster options. An unset or invalid option has its default value."""
 
     def __init__(self, values: Mapping[str, str]) -> None:

@@ -20,7 +20,7 @@ def why_not_run(standard: str | None) -> str:
     return f"Pacekeeper does not support the resource class {standard}"
 
 
-def sentence(resource: str, why: str) -> str:
+def not_run_message(resource: str, why: str) -> str:
     """Return the message for an unsupported resource. Released versions match the words `is not run`."""
     return f"{resource} is not run: {why}"
 

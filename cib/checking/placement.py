@@ -134,19 +134,19 @@ def colocation_loops(constraints: Element) -> list[list[Element]]:
         with_role = colocation.get("rsc-role") or colocation.get("with-rsc-role")
         if one and other and one != other and not with_role and colocation.get("score") in ("INFINITY", "+INFINITY"):
             following.setdefault(one, []).append((other, colocation))
-    return _circles(following)
+    return _cycles(following)
 
 
-def _circles(after: dict[str, list[tuple[str, Element]]]) -> list[list[Element]]:
+def _cycles(after: dict[str, list[tuple[str, Element]]]) -> list[list[Element]]:
     found: list[list[Element]] = []
     done: set[str] = set()
     for start in after:
         if start not in done:
-            found += _circles_from(start, after, done)
+            found += _cycles_from(start, after, done)
     return found
 
 
-def _circles_from(start: str, after: dict[str, list[tuple[str, Element]]], done: set[str]) -> list[list[Element]]:
+def _cycles_from(start: str, after: dict[str, list[tuple[str, Element]]], done: set[str]) -> list[list[Element]]:
     """Return the cycles found by a depth-first search from the resource `start`."""
     found: list[list[Element]] = []
     path: list[Element] = []

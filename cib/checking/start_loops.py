@@ -16,7 +16,7 @@ import msgspec
 from cib.tree.xml import Element
 from cib.values.scalars import boolean_or
 
-Moment = tuple[str, str]
+ActionEvent = tuple[str, str]
 """A graph vertex: a resource id and `start` or `promote`. A trailing dot denotes the end of the action."""
 _ACTIONS = ("start", "promote")
 _CONTAINERS = frozenset({"group", "clone", "master"})
@@ -28,22 +28,22 @@ class Wait(msgspec.Struct, frozen=True):
     """An edge of the ordering graph: the event `then` waits for `resource`."""
 
     resource: str
-    then: Moment
+    then: ActionEvent
     cause: Element | None
     """The order constraint or group that causes the wait. None for an implicit ordering."""
 
 
-Waits = dict[Moment, list[Wait]]
+Waits = dict[ActionEvent, list[Wait]]
 
 
-def start_loops(resources: Element, constraints: Element, tags: Element | None) -> list[list[Wait]]:
+def ordering_loops(resources: Element, constraints: Element, tags: Element | None) -> list[list[Wait]]:
     """Return the ordering loops as lists of edges. Removing the first constraint of each list breaks all loops."""
     orders = list(constraints.iterchildren("rsc_order"))
     if not orders:
         return []
     waits: Waits = {}
     for resource in resources.iterdescendants(*_RESOURCES):
-        _inside(waits, resource)
+        _add_implicit_edges(waits, resource)
     named = _Names(resources, constraints, tags)
     for order in orders:
         for first, action, then, then_action in _pairs(order, named):
@@ -57,11 +57,11 @@ def start_loops(resources: Element, constraints: Element, tags: Element | None) 
     return found
 
 
-def _add(waits: Waits, before: Moment, then: Moment, cause: Element | None = None) -> None:
+def _add(waits: Waits, before: ActionEvent, then: ActionEvent, cause: Element | None = None) -> None:
     waits.setdefault(before, []).append(Wait(before[0], then, cause))
 
 
-def _inside(waits: Waits, resource: Element) -> None:
+def _add_implicit_edges(waits: Waits, resource: Element) -> None:
     """Add a resource's implicit orderings: begin before end, start before promote, and those of its members."""
     name = resource.get("id", "")
     _add(waits, (name, "start"), (name, "start."))
@@ -152,10 +152,10 @@ def _pairs(order: Element, named: _Names) -> Iterator[tuple[str, str, str, str]]
 
 def _loop(waits: Waits) -> list[Wait]:
     """Return the explicit edges of a shortest loop through some order constraint, or an empty list."""
-    left = _on_or_behind_loops(waits)
+    left = _blocked_events(waits)
     for before in waits:
         for wait in waits[before] if before in left else ():
-            if _is_order(wait.cause) and (way := _way(waits, wait.then, before)) is not None:
+            if _is_order(wait.cause) and (way := _shortest_path(waits, wait.then, before)) is not None:
                 return [each for each in (wait, *way) if each.cause is not None]
     return []
 
@@ -164,7 +164,7 @@ def _is_order(cause: Element | None) -> bool:
     return cause is not None and cause.tag == "rsc_order"
 
 
-def _on_or_behind_loops(waits: Waits) -> set[Moment]:
+def _blocked_events(waits: Waits) -> set[ActionEvent]:
     """Return the events that can never occur because they are in a loop or depend on one."""
     awaited = Counter(wait.then for each in waits.values() for wait in each)
     left = {*waits, *awaited}
@@ -179,9 +179,9 @@ def _on_or_behind_loops(waits: Waits) -> set[Moment]:
     return left
 
 
-def _way(waits: Waits, start: Moment, end: Moment) -> list[Wait] | None:
+def _shortest_path(waits: Waits, start: ActionEvent, end: ActionEvent) -> list[Wait] | None:
     """Return the shortest path between two events, or None if there is none."""
-    ways: dict[Moment, list[Wait]] = {start: []}
+    ways: dict[ActionEvent, list[Wait]] = {start: []}
     pending = deque([start])
     while pending and end not in ways:
         here = pending.popleft()
@@ -192,7 +192,7 @@ def _way(waits: Waits, start: Moment, end: Moment) -> list[Wait] | None:
     return ways.get(end)
 
 
-def described(loop: list[Wait]) -> str:
+def describe_loop(loop: list[Wait]) -> str:
     """Return the warning text for an ordering loop, naming its resources and constraints."""
     names = ", ".join(dict.fromkeys(wait.resource for wait in loop))
     causes = [wait.cause for wait in loop if wait.cause is not None]

@@ -21,7 +21,7 @@ _PLACES = (
 )
 
 
-def without_effect(root: Element) -> Iterator[Report]:
+def check_ignored_settings(root: Element) -> Iterator[Report]:
     """Yield a warning for each ignored setting in a `cib` element."""
     for place, reasons in _PLACES:
         for pair in root.iterfind(f"configuration/{place}/nvpair"):

@@ -17,7 +17,7 @@ import struct
 import msgspec
 
 from cib.disk.files import Files
-from cib.document import laid_out
+from cib.document import pretty_printed
 from cib.replication.history import HistoryPoint
 from ipc.decoding import from_msgpack
 
@@ -25,7 +25,7 @@ JOURNAL = "cib.journal"
 ENTRY_BYTES_MAX = 16 * 1024 * 1024
 """Larger documents bypass the journal, because their write time is dominated by size rather than by syncs."""
 JOURNAL_BYTES_MAX = 64 * 1024 * 1024
-ROOM_BYTES = 256 * 1024
+PREALLOCATED_BYTES = 256 * 1024
 """The space that is preallocated when a small entry extends the file."""
 
 _HEAD = struct.Struct(">4sI16s")
@@ -42,7 +42,7 @@ class JournalEntry(msgspec.Struct, frozen=True):
 
     def content(self) -> bytes:
         """Return the document formatted as in cib.xml."""
-        return laid_out(self.document)
+        return pretty_printed(self.document)
 
 
 class _Number(msgspec.Struct, frozen=True):
@@ -86,7 +86,7 @@ class Journal:
         self.number = max(self.number, entry.number)
         return entry
 
-    def takes(self, document: bytes) -> bool:
+    def can_append(self, document: bytes) -> bool:
         """Return whether a document can be appended. It cannot before the first `clear` or after a failed write."""
         return self._is_open and len(document) <= ENTRY_BYTES_MAX and self._size < JOURNAL_BYTES_MAX
 
@@ -99,8 +99,8 @@ class Journal:
         self._is_open = False
         length, self._length = self._length, 0
         end = self._size + len(data)
-        if end > length and len(data) < ROOM_BYTES:
-            data += bytes(ROOM_BYTES)
+        if end > length and len(data) < PREALLOCATED_BYTES:
+            data += bytes(PREALLOCATED_BYTES)
         if length:
             self._files.overwrite(JOURNAL, self._size, data)
         else:

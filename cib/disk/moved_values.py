@@ -17,7 +17,7 @@ Pair = tuple[bytes, bytes]
 """Id and name of an nvpair."""
 
 
-def moved_values(document: bytes) -> frozenset[Pair]:
+def secret_pairs(document: bytes) -> frozenset[Pair]:
     """Return the nvpairs of a document whose values are stored in secret files."""
     found = set()
     place = document.find(_MARK)
@@ -37,7 +37,7 @@ def _attributes(document: bytes, start: int) -> dict[bytes, bytes]:
     return {found[1]: found[2] if found[2] is not None else found[3] for found in _ATTRIBUTE.finditer(pair[0])}
 
 
-def without_values(document: bytes, pairs: frozenset[Pair]) -> bytes:
+def redact_secrets(document: bytes, pairs: frozenset[Pair]) -> bytes:
     """Return the document with the values of the given nvpairs replaced by the secret placeholder."""
     for identifier, name in sorted(pairs):
         place = document.find(identifier)

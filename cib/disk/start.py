@@ -15,7 +15,7 @@ import msgspec
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import Validator
-from cib.replication.history import HistoryPoint, cut, extend, start
+from cib.replication.history import HistoryPoint, extend, history_ending_at, start
 from cib.tree.places import located
 from cib.tree.xml import elements, name_of
 from cib.values.parameter_digests import WITH_REMOTE_NODES
@@ -105,7 +105,7 @@ def decode_record(data: bytes | None) -> StoreRecord | None:
     return msgspec.structs.replace(record, before=msgspec.structs.replace(before, recent=entries[: index + 1]))
 
 
-def decide(
+def choose_startup_document(
     found: bytes | None,
     sidecar: bytes | None,
     archives: Archives,
@@ -126,8 +126,8 @@ def decide(
         _require_valid(document, found, validator, source)
     except CibError as error:
         # Accept a version that the store wrote even if the current schema rejects it: the cluster was using it.
-        own = _own(found, record, source)
-        return own if own is not None else _instead(found, error, record, archives, source)
+        own = _if_written_by_store(found, record, source)
+        return own if own is not None else _fall_back_to_archive(found, error, record, archives, source)
     digest = document.configuration_digest()
     if record is None:
         point = start(_on_disk(document.version), digest)
@@ -147,7 +147,7 @@ class UnstoredVersion(msgspec.Struct, frozen=True):
     """The last entry of the journal that cib.xml contains."""
 
 
-def unfinished(record: StoreRecord | None, found: bytes | None, newest: int) -> UnstoredVersion | None:
+def pending_journal_base(record: StoreRecord | None, found: bytes | None, newest: int) -> UnstoredVersion | None:
     """Return the state of cib.xml if journal entry `newest` is more recent and must be replayed, or else None.
 
     The journal is ignored if cib.history is missing, which indicates a deliberate reset. A cib.xml restored from an
@@ -185,11 +185,11 @@ def point_of(record: StoreRecord, digest: str) -> HistoryPoint | None:
     entries = record.point.recent
     for index in range(len(entries) - 1, -1, -1):
         if entries[index].digest == digest:
-            return cut(entries[: index + 1])
+            return history_ending_at(entries[: index + 1])
     return None
 
 
-def _own(found: bytes, record: StoreRecord | None, source: str) -> Start | None:
+def _if_written_by_store(found: bytes, record: StoreRecord | None, source: str) -> Start | None:
     try:
         document = Document.from_bytes(found, source)
     except CibError:
@@ -265,7 +265,7 @@ def _edited(document: Document, record: StoreRecord, archives: Archives, source:
     return Start(document.to_bytes(), point, DocumentOrigin.EDITED, warnings=(text,))
 
 
-def _instead(
+def _fall_back_to_archive(
     found: bytes,
     error: CibError,
     record: StoreRecord | None,

@@ -137,12 +137,12 @@ def _replace_all(document: Document, element: Element, *, keep_status: bool) -> 
         if offered_status is not None:
             element.remove(offered_status)
         element.append(shell_of(present))
-        _become_but_status(document, element, present)
+        _transform_keeping_status(document, element, present)
         return
-    become(document, element)
+    transform_into(document, element)
 
 
-def _become_but_status(document: Document, wanted: Element, present: Element) -> None:
+def _transform_keeping_status(document: Document, wanted: Element, present: Element) -> None:
     """Make the document equal to `wanted`, but skip the status section, which can be much larger than the rest."""
     apply_changes(document, compare(document.root, wanted, unchanged=present))
     if document.to_bytes_without_status() != Document(wanted).to_bytes_without_status():
@@ -152,7 +152,7 @@ def _become_but_status(document: Document, wanted: Element, present: Element) ->
 _UNREACHED = "cannot compute a patch that produces the new document"
 
 
-def become(document: Document, wanted: Element) -> None:
+def transform_into(document: Document, wanted: Element) -> None:
     """Make the document equal to `wanted` by applying their differences, so that the journal yields a small patch."""
     apply_changes(document, compare(document.root, wanted))
     if document.digest() != Document(wanted).digest():
@@ -243,9 +243,9 @@ def upgrade(document: Document) -> bytes:
     for name, number in (("admin_epoch", before.admin_epoch + 1), ("epoch", 1), ("num_updates", 1)):
         result.root.set(name, str(number))
     if present is None:
-        become(document, result.root)
+        transform_into(document, result.root)
     else:
-        _become_but_status(document, result.root, present)
+        _transform_keeping_status(document, result.root, present)
     return _lines((*result.changes, *result.failures))
 
 

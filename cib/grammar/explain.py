@@ -20,9 +20,9 @@ from cib.grammar.patterns import (
     OneOrMore,
     Pattern,
     close_tag,
+    consume_attribute,
     end_tag,
     open_tag,
-    take_attribute,
 )
 from cib.grammar.relax_ng import Grammar, described, fits
 from cib.values.element import Element, name_of
@@ -89,7 +89,7 @@ class _Explanation:
             if self._enough:
                 break
             name, value = str(key), str(text)
-            following = take_attribute(opened, name, lambda pattern, value=value: fits(pattern, value))  # type: ignore[misc]
+            following = consume_attribute(opened, name, lambda pattern, value=value: fits(pattern, value))  # type: ignore[misc]
             if following is NOT_ALLOWED:
                 self._wrong_attribute(element, opened, name, value)
             else:
@@ -98,7 +98,7 @@ class _Explanation:
 
     # Error messages
 
-    def _say(self, element: Element, code: str, text: str, attribute: str = "", value: str = "") -> None:
+    def _report(self, element: Element, code: str, text: str, attribute: str = "", value: str = "") -> None:
         identity = element.get("id", "") or element.get("id-ref", "")
         line = element.sourceline or 0
         self.reports.append(
@@ -114,11 +114,11 @@ class _Explanation:
         elif allowed:
             text = (
                 f"this element is not allowed {where} at this position; allowed: "
-                f"{_listed(allowed)}{_meant(name_of(element), allowed)}"
+                f"{_listed(allowed)}{_suggestion(name_of(element), allowed)}"
             )
         else:
             text = f"no further element is allowed {where}"
-        self._say(element, "schema.element", text)
+        self._report(element, "schema.element", text)
 
     def _wrong_attribute(self, element: Element, opened: Pattern, name: str, value: str) -> None:
         known = [each for each in _open_attributes(opened) if each.name == name]
@@ -129,14 +129,12 @@ class _Explanation:
                 if allowed
                 else ("the element accepts no further attributes")
             )
-            text = f"attribute '{name}' is not allowed here; {others}{_meant(name, allowed)}"
-            self._say(element, "schema.attribute", text, name)
+            text = f"attribute '{name}' is not allowed here; {others}{_suggestion(name, allowed)}"
+            self._report(element, "schema.attribute", text, name)
             return
         expected = list(dict.fromkeys(words for each in known for words in described(each.content)))
-        text = (
-            f"attribute '{name}' has the value '{value}', expected {_listed(expected, 'or')}{_meant(value, expected)}"
-        )
-        self._say(element, "schema.value", text, name, value)
+        text = f"attribute '{name}' has the value '{value}', expected {_listed(expected, 'or')}{_suggestion(value, expected)}"
+        self._report(element, "schema.value", text, name, value)
 
     def _missing_attribute(self, element: Element, opened: Pattern) -> None:
         # If a required attribute is present, its invalid value was already reported.
@@ -149,22 +147,22 @@ class _Explanation:
             text = f"attribute {_quoted(needed[0])} is missing"
         else:
             text = f"an attribute is missing: {' or '.join(_quoted(each) for each in needed)}"
-        self._say(element, "schema.attribute.missing", text)
+        self._report(element, "schema.attribute.missing", text)
 
     def _missing_element(self, element: Element, opened: Pattern, pattern: Pattern) -> None:
         needed = " or ".join(_tags(each) for each in _needed(pattern, attributes=False))
         instead = self._completing_attributes(element, opened)
         if instead:
             text = f"an attribute is missing: {' or '.join(_quoted((name,)) for name in instead)} (or {needed} inside)"
-            self._say(element, "schema.attribute.missing", text)
+            self._report(element, "schema.attribute.missing", text)
         else:
-            self._say(element, "schema.element.missing", f"a child element is missing: {needed}")
+            self._report(element, "schema.element.missing", f"a child element is missing: {needed}")
 
     def _completing_attributes(self, element: Element, opened: Pattern) -> list[str]:
         """Return each attribute that would make the element valid if it alone were added."""
         found: list[str] = []
         for name in dict.fromkeys(each.name for each in _open_attributes(opened) if each.name is not None):
-            pattern = close_tag(take_attribute(opened, name, lambda _: True))
+            pattern = close_tag(consume_attribute(opened, name, lambda _: True))
             for child in element.iterchildren("*"):
                 pattern = end_tag(self._open(pattern, name_of(child)), lenient=True)
             if end_tag(pattern) is not NOT_ALLOWED:
@@ -256,6 +254,6 @@ def _tags(names: _Names) -> str:
     return _listed([f"<{name}>" for name in names])
 
 
-def _meant(word: str, known: list[str]) -> str:
+def _suggestion(word: str, known: list[str]) -> str:
     close = get_close_matches(word, known, n=1)
     return f" (did you mean '{close[0]}'?)" if close else ""

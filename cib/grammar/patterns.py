@@ -221,21 +221,21 @@ def open_tag(pattern: Pattern, name: str) -> Pattern:
     return NOT_ALLOWED
 
 
-def take_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], bool]) -> Pattern:
+def consume_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], bool]) -> Pattern:
     """Return the pattern that remains after reading an attribute. `fits` tests its value against a pattern."""
     if isinstance(pattern, AttributePattern):
         return EMPTY if pattern.name in (None, name) and fits(pattern.content) else NOT_ALLOWED
     if isinstance(pattern, After):
-        return after(take_attribute(pattern.left, name, fits), pattern.right)
+        return after(consume_attribute(pattern.left, name, fits), pattern.right)
     if isinstance(pattern, ChoicePattern):
-        return choice(take_attribute(pattern.left, name, fits), take_attribute(pattern.right, name, fits))
+        return choice(consume_attribute(pattern.left, name, fits), consume_attribute(pattern.right, name, fits))
     if isinstance(pattern, OneOrMore):
-        return group(take_attribute(pattern.inner, name, fits), choice(pattern, EMPTY))
+        return group(consume_attribute(pattern.inner, name, fits), choice(pattern, EMPTY))
     if isinstance(pattern, GroupPattern | Interleave):
         combine = group if isinstance(pattern, GroupPattern) else interleave
         return choice(
-            combine(take_attribute(pattern.left, name, fits), pattern.right),
-            combine(pattern.left, take_attribute(pattern.right, name, fits)),
+            combine(consume_attribute(pattern.left, name, fits), pattern.right),
+            combine(pattern.left, consume_attribute(pattern.right, name, fits)),
         )
     return NOT_ALLOWED
 

@@ -22,7 +22,7 @@ from cib.grammar.patterns import (
     interleave,
     one_or_more,
 )
-from cib.tree.xml import Element, parse_own
+from cib.tree.xml import Element, parse_bundled
 from cib.values.scalars import is_name, whole_number
 
 
@@ -97,7 +97,7 @@ class Grammar:
 
     def _read_file(self, name: str) -> None:
         """Load a schema file. Existing definitions are kept, because an including file overrides an included one."""
-        root = parse_own(schemas.read(name))
+        root = parse_bundled(schemas.read(name))
         for element in root:
             if element.tag == "include":
                 self._unread.append(element.attrib["href"])

@@ -69,7 +69,7 @@ def apply_changes(tree: Tree, changes: tuple[Change, ...]) -> None:
                 (change.position, _found(tree, change.path, "create an element in"), read_fragment(change.xml), False)
             )
         else:
-            placed.append((change.position, *_lift(tree, change), True))
+            placed.append((change.position, *_move_to_end(tree, change), True))
     # Positions refer to the final sibling order, so insert in ascending order.
     placed.sort(key=lambda place: place[0])
     last: dict[Element, tuple[int, Element]] = {}
@@ -94,7 +94,7 @@ def _found(tree: Tree, path: str, verb: str) -> Element:
     return element
 
 
-def _lift(tree: Tree, change: Move) -> tuple[Element, Element]:
+def _move_to_end(tree: Tree, change: Move) -> tuple[Element, Element]:
     """Move an element to the end of its siblings, so that it does not shift their positions."""
     node = _found(tree, change.path, "move")
     parent = node.getparent()

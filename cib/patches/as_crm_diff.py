@@ -16,7 +16,7 @@ from cib.patches.patch import Attributes, Modify
 from cib.tree.xml import Element, is_comment
 
 
-class PeerComparison(DocumentComparison):
+class PacemakerComparison(DocumentComparison):
     """Compares documents as `crm_diff` does. If `ordered` is false, attribute order is ignored."""
 
     def __init__(self, *, ordered: bool = True) -> None:

@@ -47,7 +47,7 @@ class Acknowledgements:
         return oldest is not None and any(kept >= oldest for kept in self._kept.values())
 
     @property
-    def has_refusals(self) -> bool:
+    def has_disk_failures(self) -> bool:
         """Whether any member has reported a disk failure."""
         return bool(self._refused)
 
@@ -56,19 +56,19 @@ class Acknowledgements:
         if all(pending.settled.id != settled.id for pending in self._pending):
             self._pending.append(Pending(settled, settled.version.configuration, forced))
 
-    def kept(self, node: str, version: ConfigurationVersion) -> None:
+    def record_stored(self, node: str, version: ConfigurationVersion) -> None:
         """Record that a node has stored this version, which includes all earlier ones."""
         self._kept[node] = max(version, self._kept.get(node, version))
         self._refused.pop(node, None)
 
-    def forget_kept(self) -> None:
+    def clear_stored(self) -> None:
         """Discard all disk reports when the DC gains the right to write.
 
         From then on, only confirmed versions count.
         """
         self._kept.clear()
 
-    def refused(self, node: str, reason: str) -> None:
+    def record_disk_failure(self, node: str, reason: str) -> None:
         """Record that a node cannot write to its disk."""
         self._refused[node] = reason
 
@@ -76,14 +76,14 @@ class Acknowledgements:
         """Return the nodes that have this version or a later one on disk."""
         return {node for node, kept in self._kept.items() if kept >= version}
 
-    def is_kept(self, version: ConfigurationVersion, role: RoleChanged, listed: Collection[str]) -> bool:
+    def is_durable(self, version: ConfigurationVersion, role: RoleChanged, listed: Collection[str]) -> bool:
         """Return whether enough nodes have stored the version. `listed` is the document's voter list."""
-        return enough(self.holders(version), role, listed)
+        return is_write_quorum(self.holders(version), role, listed)
 
     def obstacle(self, role: RoleChanged, listed: Collection[str]) -> str:
         """Return the reason why too few nodes can store a change, or an empty string if enough can."""
         able = set(role.members) - set(self._refused)
-        if enough(able, role, listed):
+        if is_write_quorum(able, role, listed):
             return ""
         needed, among = _lacking(able, role, listed)
         missing = [f"{node} ({self._refused.get(node, 'not in this partition')})" for node in among - able]
@@ -92,7 +92,7 @@ class Acknowledgements:
             f"{', '.join(sorted(missing))}"
         )
 
-    def take_kept(self, role: RoleChanged, listed: Collection[str]) -> list[Pending]:
+    def pop_durable(self, role: RoleChanged, listed: Collection[str]) -> list[Pending]:
         """Remove and return the changes that can be acknowledged, oldest first."""
         # A partition that may not write cannot guarantee durability, even for a change that it accepted earlier. It
         # acknowledges only forced writes.
@@ -103,18 +103,18 @@ class Acknowledgements:
 
     def _is_answered(self, pending: Pending, role: RoleChanged, listed: Collection[str]) -> bool:
         holders = self.holders(pending.version)
-        if enough(holders, role, listed):
+        if is_write_quorum(holders, role, listed):
             return True
         # Without a majority, a forced write is acknowledged once all members have it. The reply states their number.
         return pending.forced and bool(self.obstacle(role, listed)) and holders >= set(role.members)
 
-    def take_all(self) -> list[Pending]:
+    def pop_all(self) -> list[Pending]:
         """Remove and return all pending changes, when they can no longer reach enough disks."""
         pending, self._pending = self._pending, []
         return pending
 
 
-def enough(holders: set[str], role: RoleChanged, listed: Collection[str]) -> bool:
+def is_write_quorum(holders: set[str], role: RoleChanged, listed: Collection[str]) -> bool:
     """Return whether a change is durable once the nodes in `holders` have stored it."""
     if not role.majority:
         return holders >= set(role.members)

@@ -96,29 +96,29 @@ class DocumentRead(msgspec.Struct, frozen=True, tag=True):
     problem: str = ""
 
 
-ApartWork = Examine | TryOut | ReadDocument | PatchCopy
-ApartResult = Examined | TriedOut | DocumentRead
+BackgroundWork = Examine | TryOut | ReadDocument | PatchCopy
+BackgroundResult = Examined | TriedOut | DocumentRead
 
 
 def read_document(data: bytes) -> ConfigurationParts:
     """Parse another node's document and precompute its digest, text and validity. Raise `ParseError` if malformed."""
-    return _looked_at(Document.from_bytes(data, "the CIB received from another node"))
+    return _with_warm_cache(Document.from_bytes(data, "the CIB received from another node"))
 
 
-def _looked_at(document: Document, *, is_valid: bool = False) -> ConfigurationParts:
+def _with_warm_cache(document: Document, *, is_valid: bool = False) -> ConfigurationParts:
     """Return the document's `ConfigurationParts` with the digest, text and validity already cached."""
     parts = ConfigurationParts(document)
     parts.digest()
     parts.text()
     # With each part marked valid, the next change need not validate all of them.
     if is_valid:
-        parts.trust()
+        parts.mark_valid()
     else:
         parts.is_valid()
     return parts
 
 
-def is_about_configuration(patch: Patch) -> bool:
+def changes_only_configuration(patch: Patch) -> bool:
     """Return whether a patch changes the configuration and nothing else except root attributes."""
     return patch.changes_configuration and all(
         touches_configuration(change) or (isinstance(change, Modify) and change.path == "/cib")
@@ -126,7 +126,7 @@ def is_about_configuration(patch: Patch) -> bool:
     )
 
 
-def work_apart(work: ApartWork, validator: Validator | None) -> ApartResult:
+def run_background_work(work: BackgroundWork, validator: Validator | None) -> BackgroundResult:
     """Perform one item of background work. It uses only its arguments, so it can run in any thread."""
     match work:
         case Examine(token, data):
@@ -157,10 +157,10 @@ def _apply(work: PatchCopy) -> DocumentRead:
         apply_patch(document, work.patch, with_digest=False)
     except CibError as error:
         return DocumentRead(work.token, None, error.text)
-    document.forget_journal()
+    document.clear_journal()
     if not document.is_regular:
         return DocumentRead(work.token, None, "the patch changes more than the configuration")
-    return DocumentRead(work.token, _looked_at(document))
+    return DocumentRead(work.token, _with_warm_cache(document))
 
 
 def _try_out(work: TryOut, validator: Validator | None) -> TriedOut:
@@ -178,10 +178,10 @@ def _try_out(work: TryOut, validator: Validator | None) -> TriedOut:
     except CibError as error:
         return TriedOut(work.token, refusal=RefusedError(error.rc, error.text, error.details))
     patch = seal(document, 0, before, with_digest=False)
-    document.forget_journal()
-    if patch is None or not is_about_configuration(patch) or not document.is_regular:
+    document.clear_journal()
+    if patch is None or not changes_only_configuration(patch) or not document.is_regular:
         return TriedOut(work.token)
-    return TriedOut(work.token, Tried(_looked_at(document, is_valid=True), patch, results))
+    return TriedOut(work.token, Tried(_with_warm_cache(document, is_valid=True), patch, results))
 
 
 def _examine(token: int, data: bytes, validator: Validator | None) -> Examined:

@@ -15,17 +15,17 @@ from cib.operations import Origin, perform, seal
 from cib.patches.from_journal import modification
 from cib.patches.patch import Change, Create, Patch
 from cib.replica_messages import Forward, Settled
-from cib.replication.acknowledgement import enough, vote_change_problem
+from cib.replication.acknowledgement import is_write_quorum, vote_change_problem
 from cib.replication.apart import Tried
 from cib.replication.events import RoleChanged
-from cib.replication.holding import Holding, ReplicaSettings
+from cib.replication.holding import ReplicaSettings, ReplicaState
 from cib.tree.elements import Attributes, attributes_of
 from cib.values.reports import Report
 from cib.values.version import CibVersion
 from ipc.limits import CONFIGURATION_VARIABLE
 
 _ROOT = "/cib"
-_OF_THE_MOMENT = ("have-quorum", "dc-uuid", "no-quorum-panic", "execution-date")
+_VOLATILE_ATTRIBUTES = ("have-quorum", "dc-uuid", "no-quorum-panic", "execution-date")
 """Root attributes that can change without a new configuration version."""
 
 
@@ -38,7 +38,7 @@ class AcceptedWrite(msgspec.Struct, frozen=True):
     """Whether the write changed nothing because the configuration already had the requested state."""
 
 
-class ExamineApart(CibError):
+class NeedsBackgroundValidation(CibError):
     """Raised when the result of a write is too large to validate inline (see `cib.replication.apart`)."""
 
     def __init__(self) -> None:
@@ -46,11 +46,11 @@ class ExamineApart(CibError):
 
 
 class Batch:
-    """A group of writes that become one patch. Until `take`, the undo journal contains exactly these writes."""
+    """A group of writes that become one patch. Until `pop_accepted`, the undo journal contains exactly these writes."""
 
     def __init__(
         self,
-        holding: Holding,
+        holding: ReplicaState,
         role: RoleChanged,
         obstacle: Callable[[], str],
         settings: ReplicaSettings,
@@ -73,9 +73,9 @@ class Batch:
         self._at_once = False
         self._changes: tuple[Change, ...] = ()
         """The patch's changes, if they are known without reading the journal."""
-        holding.document.forget_journal()
+        holding.document.clear_journal()
 
-    def try_out(self, forward: Forward) -> bytes:
+    def preview(self, forward: Forward) -> bytes:
         """Return the document, without status, that a write would produce, and roll the write back.
 
         The result is the input for `Examine`. Raise `CibError` if the write is rejected.
@@ -84,17 +84,17 @@ class Batch:
         mark, listed, validator = document.mark(), self._voters, self._validator
         self._validator = None
         try:
-            self.carry_out(forward)
+            self.apply(forward)
             self._accepted.pop()
             return self._holding.parts.text()
         finally:
             self._validator, self._voters = validator, listed
             document.undo_to(mark)
 
-    def carry_out(self, forward: Forward) -> None:
+    def apply(self, forward: Forward) -> None:
         """Apply one write. On `CibError`, nothing is changed.
 
-        Raise `ExamineApart` if the result is too large to validate inline.
+        Raise `NeedsBackgroundValidation` if the result is too large to validate inline.
         """
         document = self._holding.document
         self._at_once = forward.at_once
@@ -118,10 +118,12 @@ class Batch:
             self._voters = listed
         was_so = document.version == before and not forward.at_once and not is_status_only(forward)
         # The state that a no-op write found may not be durable yet, so it waits like the write that produced it.
-        waits = was_so and self._role.config_writes and enough(set(self._role.members), self._role, self._voters)
-        self._count(forward, results, configuration=configuration or waits, was_so=waits)
+        waits = (
+            was_so and self._role.config_writes and is_write_quorum(set(self._role.members), self._role, self._voters)
+        )
+        self._record_accepted(forward, results, configuration=configuration or waits, was_so=waits)
 
-    def take_over(self, forward: Forward, tried: Tried, copied: Attributes) -> None:
+    def install_copy(self, forward: Forward, tried: Tried, copied: Attributes) -> None:
         """Install the configuration that a write produced on a copy. On `CibError`, nothing is changed.
 
         The write must be the only one in its batch. `copied` holds the root attributes from when the copy was made.
@@ -132,15 +134,15 @@ class Batch:
         listed = voters(parts.document)
         self._check(forward, listed)
         before = attributes_of(document.root)
-        wanted = _with_the_moment(dict(attributes_of(parts.document.root)), dict(copied), dict(before))
+        wanted = _merge_volatile(dict(attributes_of(parts.document.root)), dict(copied), dict(before))
         document.set_attributes(document.root, wanted.items())
         self._holding.exchange_configuration(parts)
         self._voters = listed
-        self._count(forward, tried.results, configuration=True)
+        self._record_accepted(forward, tried.results, configuration=True)
         inside = (change for change in tried.patch.changes if change.path != _ROOT or isinstance(change, Create))
         self._changes = (modification(_ROOT, before, attributes_of(document.root)), *inside)
 
-    def _count(
+    def _record_accepted(
         self, forward: Forward, results: tuple[bytes, ...], *, configuration: bool, was_so: bool = False
     ) -> None:
         """Record that a write was applied to the document."""
@@ -152,12 +154,12 @@ class Batch:
         parts, limits = self._holding.parts, self._settings
         if not self._at_once and parts.size > limits.configuration_max:
             raise _too_large(parts.size, limits.configuration_max)
-        if not self._at_once and parts.unjudged_bytes >= limits.apart_from:
-            raise ExamineApart
+        if not self._at_once and parts.unvalidated_bytes >= limits.apart_from:
+            raise NeedsBackgroundValidation
         if self._holding.validator is None or parts.is_valid():
             return ()
         if not self._at_once and parts.size >= limits.apart_from:
-            raise ExamineApart
+            raise NeedsBackgroundValidation
         return self._holding.validator(document)
 
     def _check(self, forward: Forward, listed: tuple[str, ...]) -> None:
@@ -187,7 +189,7 @@ class Batch:
         # `Update` carries the configuration digest, which does not require hashing the status section.
         return seal(document, 0, self._source, with_digest=False)
 
-    def take(self) -> tuple[tuple[AcceptedWrite, ...], CibVersion]:
+    def pop_accepted(self) -> tuple[tuple[AcceptedWrite, ...], CibVersion]:
         """Return the applied writes and the version before them, and reset the batch."""
         accepted, source = tuple(self._accepted), self._source
         self._accepted.clear()
@@ -196,9 +198,9 @@ class Batch:
         return accepted, source
 
 
-def _with_the_moment(wanted: dict[str, str], copied: dict[str, str], present: dict[str, str]) -> dict[str, str]:
+def _merge_volatile(wanted: dict[str, str], copied: dict[str, str], present: dict[str, str]) -> dict[str, str]:
     """Merge concurrent changes to volatile root attributes into `wanted`, unless the write changed them itself."""
-    for name in _OF_THE_MOMENT:
+    for name in _VOLATILE_ATTRIBUTES:
         if wanted.get(name) != copied.get(name):
             continue
         if name in present:

@@ -15,7 +15,7 @@ from cib.replication.acknowledgement import Acknowledgements
 from cib.replication.batch import Batch
 from cib.replication.events import RoleChanged
 from cib.replication.history import HistoryPoint, WriteId
-from cib.replication.holding import Holding, ReplicaSettings
+from cib.replication.holding import ReplicaSettings, ReplicaState
 from cib.replication.parts import ConfigurationParts
 from cib.requests import Write
 
@@ -37,11 +37,11 @@ def try_writes(
 ) -> tuple[Document, list[Settled]]:
     """Return the resulting document and the outcome of each write. Raises CibError for the first rejected write."""
     document, role = Document.from_bytes(conditions.document), conditions.role
-    holding = Holding(ConfigurationParts(document), conditions.point, validator)
+    holding = ReplicaState(ConfigurationParts(document), conditions.point, validator)
     settings = msgspec.structs.replace(conditions.settings, apart_from=sys.maxsize)
     disks = Acknowledgements()
     if conditions.disk_failure:
-        disks.refused(settings.node, conditions.disk_failure)
+        disks.record_disk_failure(settings.node, conditions.disk_failure)
 
     def obstacle() -> str:
         return disks.obstacle(role, voters(document))
@@ -50,8 +50,8 @@ def try_writes(
     for number, write in enumerate(writes):
         before = voters(document)
         batch = Batch(holding, role, obstacle, settings)
-        batch.carry_out(Forward(WriteId(settings.node, 0, number), 0, write.requests, user, force=write.force))
-        outcomes += [accepted.settled for accepted in batch.take()[0]]
+        batch.apply(Forward(WriteId(settings.node, 0, number), 0, write.requests, user, force=write.force))
+        outcomes += [accepted.settled for accepted in batch.pop_accepted()[0]]
         if (after := voters(document)) != before:
             role = msgspec.structs.replace(role, votes=after)
     return document, outcomes

@@ -8,7 +8,7 @@ import msgspec
 
 from cib.patches.patch import Patch
 from cib.replica_messages import Outcome, ReplicaMessage, Settled
-from cib.replication.apart import ApartResult, ApartWork
+from cib.replication.apart import BackgroundResult, BackgroundWork
 from cib.replication.history import HistoryPoint
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
@@ -99,7 +99,7 @@ class Adopt(msgspec.Struct, frozen=True, tag=True):
     """The source node's `Replica.settled`. Without it, a write resent to the new DC could be applied twice."""
 
 
-Event = RoleChanged | ClientWrite | MessageFrom | Persisted | PersistFailed | Adopt | TimerFired | ApartResult
+Event = RoleChanged | ClientWrite | MessageFrom | Persisted | PersistFailed | Adopt | TimerFired | BackgroundResult
 
 StoreEvent = Persisted | PersistFailed
 
@@ -189,7 +189,7 @@ Effect = (
     | AdoptionEnded
     | InStep
     | Committed
-    | ApartWork
+    | BackgroundWork
     | SetTimer
     | CancelTimer
     | Note

@@ -152,7 +152,7 @@ def confirm(point: HistoryPoint, stamp: Stamp, members: tuple[str, ...]) -> Hist
     return msgspec.structs.replace(point, stamp=stamp, confirmed=point.version.configuration, members=members)
 
 
-def cut(entries: tuple[ChainEntry, ...]) -> HistoryPoint:
+def history_ending_at(entries: tuple[ChainEntry, ...]) -> HistoryPoint:
     """Return the history that ends with the last of these entries.
 
     It uses the stamp under which that version was created, because a later stamp may have confirmed versions that are

@@ -23,7 +23,7 @@ class ReplicaSettings(msgspec.Struct, frozen=True):
 
     node: str
     incarnation: int
-    """Greater than for any earlier replica on this node since boot. See `OpenWrites.go_past`."""
+    """Greater than for any earlier replica on this node since boot. See `PendingWrites.advance_incarnation`."""
     deadline_ms: int = 30_000
     """The time after which a write's outcome is reported as unknown. It matches the timeout of Pacemaker's tools."""
     resend_ms: int = 2_000
@@ -40,7 +40,7 @@ class ReplicaSettings(msgspec.Struct, frozen=True):
     """The size from which a write or patch is applied in the background, to a copy that then replaces the original."""
 
 
-class Holding:
+class ReplicaState:
     """A replica's document, history and write ledger, which are always updated together."""
 
     def __init__(self, parts: ConfigurationParts, point: HistoryPoint, validator: Validator | None) -> None:
@@ -66,7 +66,7 @@ class Holding:
         self._token += 1
         return self._token
 
-    def follow(self, update: Update, members: tuple[str, ...], applied: ConfigurationParts | None = None) -> None:
+    def apply_update(self, update: Update, members: tuple[str, ...], applied: ConfigurationParts | None = None) -> None:
         """Apply an update from the DC. On `PatchError` or `OldDataError`, nothing is changed.
 
         `applied` is a copy to which the patch was already applied in the background, if any.
@@ -75,7 +75,7 @@ class Holding:
         if applied is not None and applied.digest() == update.configuration_digest:
             document.set_attributes(document.root, attributes_of(applied.document.root))
             self.exchange_configuration(applied)
-            document.forget_journal()
+            document.clear_journal()
             self.advance(update.settled, update.configuration_digest, members, forced=update.forced)
             return
         mark = document.mark()
@@ -83,7 +83,7 @@ class Holding:
         if update.configuration_digest and self.parts.digest() != update.configuration_digest:
             document.undo_to(mark)
             raise PatchError("the digest of the patched configuration does not match the DC's digest")
-        document.forget_journal()
+        document.clear_journal()
         self.advance(update.settled, update.configuration_digest, members, forced=update.forced)
 
     def exchange_configuration(self, parts: ConfigurationParts) -> None:
@@ -128,7 +128,7 @@ class Holding:
         writes = (write for write in (*self._made, self.ledger.last_of(node)) if write and write.node == node)
         return max(writes, key=lambda write: (write.incarnation, write.number), default=None)
 
-    def take(
+    def replace_document(
         self,
         parts: ConfigurationParts,
         point: HistoryPoint,
@@ -218,7 +218,7 @@ class WriteLedger:
             return None
         return origin.settled.get(write.number)
 
-    def is_over(self, write: WriteId) -> bool:
+    def is_obsolete(self, write: WriteId) -> bool:
         """Return whether a write is an old duplicate that its sender no longer waits for."""
         origin = self._origins.get(write.node)
         if origin is None or origin.incarnation < write.incarnation:

@@ -14,7 +14,7 @@ OUTSTANDING_MAX = 1024
 """The maximum number of pending writes per node. Further writes are rejected."""
 
 
-class Waiting(msgspec.Struct, frozen=True):
+class PendingWrite(msgspec.Struct, frozen=True):
     """A pending write: the client's request id, the message for the DC, and the deadline."""
 
     client_id: int
@@ -24,7 +24,7 @@ class Waiting(msgspec.Struct, frozen=True):
     """Whether the DC of an earlier term may have applied the write."""
 
 
-class OpenWrites:
+class PendingWrites:
     """This node's unanswered writes, ordered by sequence number."""
 
     def __init__(self, node: str, incarnation: int, deadline_ms: int) -> None:
@@ -32,7 +32,7 @@ class OpenWrites:
         self._incarnation = self._started = incarnation
         self._deadline_ms = deadline_ms
         self._next = 1
-        self._waiting: dict[int, Waiting] = {}
+        self._waiting: dict[int, PendingWrite] = {}
         self._has_sent = False
 
     @property
@@ -54,10 +54,10 @@ class OpenWrites:
             written_at=write.written_at,
             at_once=write.at_once,
         )
-        self._waiting[number] = Waiting(write.id, forward, Milliseconds(now + self._deadline_ms))
+        self._waiting[number] = PendingWrite(write.id, forward, Milliseconds(now + self._deadline_ms))
         return forward
 
-    def go_past(self, known: WriteId | None) -> None:
+    def advance_incarnation(self, known: WriteId | None) -> None:
         """Ensure that this replica's incarnation is newer than any earlier one of this node that the new DC knows.
 
         The incarnation is derived from the uptime, so after a reboot it can be lower than before, or equal. The DC
@@ -66,23 +66,23 @@ class OpenWrites:
         `known` is this node's last write in the DC's document. A node that starts alone has stale information, so two
         incarnations can see the same `known`. Each adds its own start time to keep their numbers distinct.
         """
-        if known is not None and self._is_of_another_life(known):
+        if known is not None and self._conflicts_with(known):
             self._incarnation = known.incarnation + 1 + self._started
             for number, waiting in self._waiting.items():
                 forward = replace(waiting.forward, id=WriteId(self._node, self._incarnation, number))
                 self._waiting[number] = replace(waiting, forward=forward)
         self._has_sent = True
 
-    def _is_of_another_life(self, known: WriteId) -> bool:
+    def _conflicts_with(self, known: WriteId) -> bool:
         if known.incarnation != self._incarnation:
             return known.incarnation > self._incarnation
         return not self._has_sent or known.number >= self._next
 
-    def doubt_all(self) -> None:
+    def mark_outcomes_unknown(self) -> None:
         """Mark all pending writes as possibly applied, because the term in which they were sent has ended."""
         self._waiting = {number: replace(waiting, in_doubt=True) for number, waiting in self._waiting.items()}
 
-    def settle(self, write: WriteId) -> Waiting | None:
+    def settle(self, write: WriteId) -> PendingWrite | None:
         """Remove and return a finished write, or None if it is no longer pending."""
         if (write.node, write.incarnation) != (self._node, self._incarnation):
             return None
@@ -96,7 +96,7 @@ class OpenWrites:
         """Return the deadline of the oldest pending write, if any."""
         return next((waiting.deadline for waiting in self._waiting.values()), None)
 
-    def overdue(self, now: Milliseconds) -> list[Waiting]:
+    def overdue(self, now: Milliseconds) -> list[PendingWrite]:
         """Remove and return the writes that have timed out."""
         late = [waiting for waiting in self._waiting.values() if waiting.deadline <= now]
         for waiting in late:

@@ -74,10 +74,10 @@ class ConfigurationParts:
 
     def __init__(self, document: Document) -> None:
         self.document = document
-        self._forget()
+        self._reset()
         document.watcher = self._touched
 
-    def _forget(self) -> None:
+    def _reset(self) -> None:
         self._configuration = self.document.section("configuration")
         self._sections: dict[Element, _Section] = {}
         self._frame_changed = True
@@ -122,7 +122,7 @@ class ConfigurationParts:
         return self._size
 
     @property
-    def unjudged_bytes(self) -> int:
+    def unvalidated_bytes(self) -> int:
         """The size of the resources and constraints that `is_valid` still has to validate."""
         self._refresh()
         lists = [known for section, known in self._sections.items() if section.tag in _LISTS]
@@ -144,15 +144,15 @@ class ConfigurationParts:
             return False
         if not conforms(frame, claim):
             return False
-        self._all_judged()
+        self._mark_all_validated()
         return True
 
-    def trust(self) -> None:
+    def mark_valid(self) -> None:
         """Mark the current document as valid, because it was validated elsewhere."""
         self._refresh()
-        self._all_judged()
+        self._mark_all_validated()
 
-    def _all_judged(self) -> None:
+    def _mark_all_validated(self) -> None:
         for known in self._sections.values():
             known.unjudged.clear()
             known.is_judged = True
@@ -177,7 +177,7 @@ class ConfigurationParts:
         last = len(root) - 1
         for position, child in enumerate(root):
             if child is self._configuration:
-                inside.append(enclose(shell_text(child), [_unjudged(*each) for each in self._sections.items()]))
+                inside.append(enclose(shell_text(child), [_unvalidated_text(*each) for each in self._sections.items()]))
             elif not (position == last and child.tag == "status" and not child.attrib):
                 inside.append(serialise(child))
         return parse(enclose(shell_text(root), inside), "the configuration")
@@ -209,7 +209,7 @@ class ConfigurationParts:
         claim = document.root.get("validate-with", "")
         if claim != self._claim or document.section("configuration") is not self._configuration:
             # The schema version determines which attributes are ids.
-            self._forget()
+            self._reset()
         if self._frame_changed:
             self._frame_changed = False
             self._read_frame()
@@ -285,7 +285,7 @@ class ConfigurationParts:
                 del self._wanted[reference]
 
 
-def _unjudged(section: Element, known: _Section) -> bytes:
+def _unvalidated_text(section: Element, known: _Section) -> bytes:
     """Return the text of a section without the parts that are known to be valid."""
     if section.tag in _LISTS or known.is_judged:
         return enclose(known.shell.text, [part.text for part in known.unjudged.values()])

@@ -35,7 +35,7 @@ class Persister:
         self._dirty = False
         self._patches: list[Patch | None] = []
 
-    def keep(self, parts: ConfigurationParts, point: HistoryPoint, patch: Patch | None) -> list[PersisterEffect]:
+    def persist(self, parts: ConfigurationParts, point: HistoryPoint, patch: Patch | None) -> list[PersisterEffect]:
         """Schedule the current document for writing. `patch` is the change that produced it, or None for a snapshot."""
         self._patches.append(patch)
         self._dirty = True

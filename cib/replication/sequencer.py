@@ -10,7 +10,7 @@ from __future__ import annotations
 import msgspec
 
 from cib.access.lists import Subject
-from cib.access.reports import told_to
+from cib.access.reports import filter_error
 from cib.configuration import voters
 from cib.errors import CibError, InvalidRequestError, NotKeptError, SchemaError
 from cib.operations import refuse_errors, seal
@@ -28,10 +28,10 @@ from cib.replica_messages import (
 )
 from cib.replication.acknowledgement import Acknowledgements, Pending
 from cib.replication.apart import Examine, Examined, TriedOut, TryOut
-from cib.replication.batch import Batch, ExamineApart, is_status_only, origin_of
+from cib.replication.batch import Batch, NeedsBackgroundValidation, is_status_only, origin_of
 from cib.replication.events import TIMER_PREFIX, Changed, Committed, Effect, RoleChanged, SendTo
 from cib.replication.history import Stamp, WriteId, confirm
-from cib.replication.holding import Holding, ReplicaSettings
+from cib.replication.holding import ReplicaSettings, ReplicaState
 from cib.replication.persister import Persister
 from cib.tree.elements import Attributes, attributes_of
 from cib.tree.size_limit import SizeLimit
@@ -63,7 +63,9 @@ QUEUE_MAX = 8192
 class Sequencer:
     """Orders, applies and acknowledges writes on the DC. An instance lasts for exactly one term."""
 
-    def __init__(self, settings: ReplicaSettings, holding: Holding, persister: Persister, role: RoleChanged) -> None:
+    def __init__(
+        self, settings: ReplicaSettings, holding: ReplicaState, persister: Persister, role: RoleChanged
+    ) -> None:
         assert role.role == "dc"
         self._settings = settings
         self._holding = holding
@@ -77,7 +79,7 @@ class Sequencer:
         self._untried: WriteId | None = None
         """A large write that must be applied inline because it cannot be applied to a copy."""
         self._acknowledgements = Acknowledgements()
-        self._traceless = _TracelessWrites()
+        self._traceless = _ReplyCache()
         self._committed: ConfigurationVersion | None = None
         self._room = SizeLimit(settings.document_max)
 
@@ -100,7 +102,7 @@ class Sequencer:
         gains_writes = role.config_writes and not self._role.config_writes
         self._role = role
         if gains_writes:
-            self._acknowledgements.forget_kept()
+            self._acknowledgements.clear_stored()
             effects = self._confirm()
             self._note_own_disk()
             return [*effects, *self._announce(self._others()), *self._acknowledge(now)]
@@ -118,7 +120,7 @@ class Sequencer:
         if point.stamp >= self.stamp and point.confirmed == point.version.configuration:
             return []
         self._holding.point = confirm(self._holding.point, self.stamp, self._role.members)
-        return list(self._persister.keep(self._holding.parts, self._holding.point, None))
+        return list(self._persister.persist(self._holding.parts, self._holding.point, None))
 
     def _announce(self, members: tuple[str, ...]) -> list[Effect]:
         if not members:
@@ -130,14 +132,14 @@ class Sequencer:
 
     # writes
 
-    def offer(self, forward: Forward, now: Milliseconds) -> list[Effect]:
+    def submit(self, forward: Forward, now: Milliseconds) -> list[Effect]:
         """Queue a write. A duplicate is never applied again, but may get its earlier answer."""
         if (answers := self._traceless.answers_to(forward)) is not None:
             return answers
         settled = self._holding.find(forward.id)
         if settled is not None:
             return self._answer_again(settled, now)
-        if self._holding.ledger.is_over(forward.id) or forward.id in self._queue or self._examines(forward.id):
+        if self._holding.ledger.is_obsolete(forward.id) or forward.id in self._queue or self._examines(forward.id):
             return []
         if len(self._queue) >= QUEUE_MAX:
             return [
@@ -148,7 +150,7 @@ class Sequencer:
         if not forward.at_once:
             try:
                 size = sum(len(request.xml) for request in forward.requests)
-                self._room.take(size, self._holding.document.root, now)
+                self._room.reserve(size, self._holding.document.root, now)
             except CibError as error:
                 return [self._refuse(forward.id, error)]
         self._queue[forward.id] = forward
@@ -194,8 +196,8 @@ class Sequencer:
                 effects.append(self._begin_trying(forward))
                 continue
             try:
-                batch.carry_out(forward)
-            except ExamineApart:
+                batch.apply(forward)
+            except NeedsBackgroundValidation:
                 effects += self._publish(batch, now)
                 effects.append(self._begin_examination(batch, forward))
             except CibError as error:
@@ -221,7 +223,7 @@ class Sequencer:
     def _begin_examination(self, batch: Batch, forward: Forward) -> Effect:
         """Request background validation of a write's result. The document stays unchanged meanwhile."""
         try:
-            changed = batch.try_out(forward)
+            changed = batch.preview(forward)
         except CibError as error:
             return self._refuse(forward.id, error)
         token = self._holding.next_token()
@@ -248,9 +250,9 @@ class Sequencer:
         if examination is None or result.token != examination.token:
             return []
         self._examination = None
-        return [*self._take_over(examination, result, now), *self.commit(now)]
+        return [*self._install_copy(examination, result, now), *self.commit(now)]
 
-    def _take_over(self, examination: _Examination, result: TriedOut, now: Milliseconds) -> list[Effect]:
+    def _install_copy(self, examination: _Examination, result: TriedOut, now: Milliseconds) -> list[Effect]:
         forward = examination.forward
         if result.refusal is not None:
             return [self._refuse(forward.id, result.refusal)]
@@ -261,7 +263,7 @@ class Sequencer:
             return []
         batch = Batch(self._holding, self._role, self._obstacle, self._settings)
         try:
-            batch.take_over(forward, result.tried, examination.attributes)
+            batch.install_copy(forward, result.tried, examination.attributes)
         except CibError as error:
             return [self._refuse(forward.id, error)]
         return self._publish(batch, now)
@@ -283,14 +285,14 @@ class Sequencer:
         try:
             refuse_errors(result.reports)
         except SchemaError as error:
-            told = told_to(Subject.of(forward.user), self._holding.document, forward.requests, error)
+            told = filter_error(Subject.of(forward.user), self._holding.document, forward.requests, error)
             return [self._refuse(forward.id, told)]
         batch = Batch(self._holding, self._role, self._obstacle, self._settings, examined=True)
         try:
-            batch.carry_out(forward)
+            batch.apply(forward)
         except CibError as error:
             return [self._refuse(forward.id, error)]
-        self._holding.parts.trust()
+        self._holding.parts.mark_valid()
         return self._publish(batch, now)
 
     def _obstacle(self) -> str:
@@ -299,9 +301,9 @@ class Sequencer:
     def _publish(self, batch: Batch, now: Milliseconds) -> list[Effect]:
         """Send the batch to the members as one patch, before any of its writes is answered."""
         patch = batch.seal()
-        accepted, source = batch.take()
+        accepted, source = batch.pop_accepted()
         settled = tuple(each.settled for each in accepted)
-        self._holding.document.forget_journal()
+        self._holding.document.clear_journal()
         effects: list[Effect] = []
         if patch is not None:
             configuration = self._holding.version.configuration != source.configuration
@@ -309,7 +311,7 @@ class Sequencer:
             forced_version = not self._role.config_writes
             self._holding.advance(settled, digest, self._role.members, forced=forced_version)
             if configuration:
-                effects += self._persister.keep(self._holding.parts, self._holding.point, patch)
+                effects += self._persister.persist(self._holding.parts, self._holding.point, patch)
             if others := self._others():
                 effects.append(SendTo(others, Update(self.stamp, patch, settled, digest, forced_version)))
             effects.append(Changed(patch, self._holding.version))
@@ -319,31 +321,31 @@ class Sequencer:
                 continue
             self._acknowledgements.wait(each.settled, forced=each.forced)
             if each.was_so:
-                self._traceless.note(each.settled.id, [])
+                self._traceless.record(each.settled.id, [])
             elif not self._grouping:
                 self._grouping = True
                 effects.append(SetTimer(GROUP_TIMER, Milliseconds(now + GROUP_MS_MAX)))
         return effects
 
-    def group_over(self, now: Milliseconds) -> list[Effect]:
+    def end_grouping(self, now: Milliseconds) -> list[Effect]:
         """Release the held configuration writes, once earlier ones are acknowledged or GROUP_TIMER fires."""
         self._grouping = False
         return self._gather(now) if self._queue else []
 
     # acknowledgements
 
-    def kept(self, sender: str, message: Kept, now: Milliseconds) -> list[Effect]:
+    def on_stored(self, sender: str, message: Kept, now: Milliseconds) -> list[Effect]:
         """Handle a member's report that it has stored a configuration version under this term."""
         if message.stamp != self.stamp:
             return []
-        self._acknowledgements.kept(sender, self._kept_version(message.version, message.confirmed))
+        self._acknowledgements.record_stored(sender, self._kept_version(message.version, message.confirmed))
         return self._acknowledge(now)
 
-    def not_kept(self, sender: str, message: NotKept, now: Milliseconds) -> list[Effect]:
+    def on_store_failed(self, sender: str, message: NotKept, now: Milliseconds) -> list[Effect]:
         """Handle a member's report that its disk write failed."""
         if message.stamp != self.stamp:
             return []
-        self._acknowledgements.refused(sender, message.reason)
+        self._acknowledgements.record_disk_failure(sender, message.reason)
         return self._acknowledge(now)
 
     def own_disk_changed(self, now: Milliseconds) -> list[Effect]:
@@ -354,10 +356,10 @@ class Sequencer:
     def _note_own_disk(self) -> None:
         node, kept = self._settings.node, self._persister.kept
         if self._persister.failure:
-            self._acknowledgements.refused(node, self._persister.failure)
+            self._acknowledgements.record_disk_failure(node, self._persister.failure)
         # A copy stored under an earlier stamp does not count, because it could lose to later writes elsewhere.
         elif kept is not None and kept.stamp == self._holding.point.stamp:
-            self._acknowledgements.kept(node, self._kept_version(kept.version.configuration, kept.confirmed))
+            self._acknowledgements.record_stored(node, self._kept_version(kept.version.configuration, kept.confirmed))
 
     def _kept_version(self, version: ConfigurationVersion, confirmed: ConfigurationVersion) -> ConfigurationVersion:
         """Return the version to count as stored. If the partition may write, only the confirmed version counts."""
@@ -369,20 +371,22 @@ class Sequencer:
         if self._committed == newest and not self._acknowledgements.is_waiting:
             return []
         waiting = self._acknowledgements
-        if waiting.is_waiting and not waiting.is_begun and not waiting.has_refusals:
+        if waiting.is_waiting and not waiting.is_begun and not waiting.has_disk_failures:
             return []
         listed = voters(self._holding.document)
-        done = self._acknowledgements.take_kept(self._role, listed)
+        done = self._acknowledgements.pop_durable(self._role, listed)
         effects: list[Effect] = [self._decide(each.settled, kept_on=self._holders(each)) for each in done]
-        committed = self._role.config_writes and self._acknowledgements.is_kept(newest, self._role, listed)
+        committed = self._role.config_writes and self._acknowledgements.is_durable(newest, self._role, listed)
         if self._committed != newest and committed:
             self._committed = newest
             effects.append(Committed(newest))
         # An absent member may return before the client times out, but a disk failure is reported immediately.
-        if self._acknowledgements.has_refusals and (obstacle := self._acknowledgements.obstacle(self._role, listed)):
-            effects += [self._not_kept(pending, obstacle) for pending in self._acknowledgements.take_all()]
+        if self._acknowledgements.has_disk_failures and (
+            obstacle := self._acknowledgements.obstacle(self._role, listed)
+        ):
+            effects += [self._not_kept(pending, obstacle) for pending in self._acknowledgements.pop_all()]
         if self._grouping and not self._acknowledgements.is_waiting:
-            effects += self.group_over(now)
+            effects += self.end_grouping(now)
         return effects
 
     def _holders(self, pending: Pending) -> int:
@@ -399,18 +403,18 @@ class Sequencer:
         outcome = Outcome(settled.version, kept_on=0 if was_so else kept_on, members=members, results=settled.results)
         answer = SendTo((settled.id.node,), Decided(settled.id, outcome))
         if not outcome.kept_on:
-            self._traceless.note(settled.id, [answer])
+            self._traceless.record(settled.id, [answer])
         return answer
 
     def _refuse(self, write: WriteId, error: CibError) -> SendTo:
         outcome = Outcome(self._holding.version, error.rc, error.text, error.details, 0, len(self._role.members))
         answer = SendTo((write.node,), Decided(write, outcome))
-        self._traceless.note(write, [answer])
+        self._traceless.record(write, [answer])
         return answer
 
     # Members that are out of sync
 
-    def need(self, sender: str, message: Need) -> list[Effect]:
+    def send_snapshot(self, sender: str, message: Need) -> list[Effect]:
         """Send the whole document to a member."""
         if message.stamp != self.stamp:
             return []
@@ -418,7 +422,7 @@ class Sequencer:
         version = self._holding.version
         if message.version.configuration == version.configuration and message.version >= version:
             # The member has status updates that the DC lacks. Skip ahead, so that its version does not decrease.
-            effects = self._count_past(message.version)
+            effects = self._advance_update_count(message.version)
         snapshot = Snapshot(
             self.stamp,
             self._holding.document.to_compact_bytes(),
@@ -427,18 +431,18 @@ class Sequencer:
         )
         return [*effects, SendTo((sender,), snapshot)]
 
-    def _count_past(self, version: CibVersion) -> list[Effect]:
+    def _advance_update_count(self, version: CibVersion) -> list[Effect]:
         document, source = self._holding.document, self._holding.version
         document.set_attribute(document.root, "num_updates", str(version.num_updates + 1))
         patch = seal(document, 0, source, with_digest=False)
-        document.forget_journal()
+        document.clear_journal()
         assert patch is not None
         self._holding.advance((), "", self._role.members)
         sent: list[Effect] = [SendTo(self._others(), Update(self.stamp, patch, ()))]
         return [*sent, Changed(patch, self._holding.version)]
 
 
-class _TracelessWrites:
+class _ReplyCache:
     """Caches this term's replies to writes that leave no record in the document: rejections and no-ops.
 
     A write can be resent while its reply is in transit. If it were evaluated again, it could succeed after the client
@@ -451,7 +455,7 @@ class _TracelessWrites:
     def __contains__(self, write: WriteId) -> bool:
         return write in self._by_node.get(write.node, ())
 
-    def note(self, write: WriteId, answers: list[Effect]) -> None:
+    def record(self, write: WriteId, answers: list[Effect]) -> None:
         """Cache the replies to a write. `answers` is empty while the write awaits acknowledgement."""
         self._by_node.setdefault(write.node, {})[write] = answers
 

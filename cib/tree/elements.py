@@ -233,7 +233,7 @@ class Tree:
         """
         return self._journal[mark - 1] if 0 < mark <= len(self._journal) else None
 
-    def forget_journal(self) -> None:
+    def clear_journal(self) -> None:
         """Clear the journal, so that the changes made so far can no longer be undone."""
         self._journal.clear()
 
@@ -243,9 +243,9 @@ class Tree:
             entry = self._journal.pop()
             if isinstance(entry, AttributesChanged):
                 if dict(entry.before).get("id") != entry.element.get("id"):
-                    self._forget_siblings(entry.element)
+                    self._invalidate_sibling_index(entry.element)
                 _write_attributes(entry.element, entry.before)
-                self._tell(entry.element)
+                self._notify(entry.element)
             elif isinstance(entry, Inserted):
                 parent = entry.node.getparent()
                 assert parent is not None
@@ -253,7 +253,7 @@ class Tree:
             else:
                 self._reattach(entry)
 
-    def take_back(self, mark: int) -> list[JournalEntry]:
+    def undo_for_redo(self, mark: int) -> list[JournalEntry]:
         """Undo all changes since `mark`, and return entries that redo them when passed to `reverse`."""
         end = self.mark()
         self.reverse(self._journal[mark:])
@@ -281,16 +281,16 @@ class Tree:
 
     def _note_attributes(self, element: Element, *, identity: bool) -> None:
         if identity:
-            self._forget_siblings(element)
+            self._invalidate_sibling_index(element)
         self._journal.append(AttributesChanged(element, attributes_of(element)))
-        self._tell(element)
+        self._notify(element)
 
-    def _tell(self, *elements: Element) -> None:
+    def _notify(self, *elements: Element) -> None:
         if self.watcher is not None:
             for element in elements:
                 self.watcher(element)
 
-    def _forget_siblings(self, element: Element) -> None:
+    def _invalidate_sibling_index(self, element: Element) -> None:
         parent = element.getparent()
         if parent is not None:
             self._children.pop(parent, None)
@@ -305,7 +305,7 @@ class Tree:
         self._note_child(parent, node, is_last=is_last)
 
     def _note_child(self, parent: Element, node: Element, *, is_last: bool) -> None:
-        self._tell(parent, node)
+        self._notify(parent, node)
         index = self._children.get(parent)
         if index is None:
             return
@@ -321,14 +321,14 @@ class Tree:
             return
         entry.following.addprevious(entry.node)
         self._children.pop(entry.parent, None)
-        self._tell(entry.parent, entry.node)
+        self._notify(entry.parent, entry.node)
 
     def _detach(self, parent: Element, node: Element) -> None:
         if self._children:
             for below in node.iter():
                 self._children.pop(below, None)
         parent.remove(node)
-        self._tell(parent)
+        self._notify(parent)
         index = self._children.get(parent)
         if index is None:
             return

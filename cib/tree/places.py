@@ -28,15 +28,15 @@ def located(reports: Iterable[Report], root: Element, data: bytes, source: str) 
     known = tuple(report.of_file(source) for report in reports)
     if not known:
         return ()
-    numbers = _Numbers(root)
-    wanted = {number: None for report in known if (number := numbers.of(report)) is not None}
+    numbers = _ElementIndex(root)
+    wanted = {number: None for report in known if (number := numbers.index_of(report)) is not None}
     try:
         text = _text(data, encoding_of(root))
     except LookupError:
         # libxml2 knows encodings that Python does not.
         return known
     tags = _start_tags(text, set(wanted), numbers.count)
-    return tuple(_with_place(report, text, tags.get(numbers.of(report))) for report in known)
+    return tuple(_with_place(report, text, tags.get(numbers.index_of(report))) for report in known)
 
 
 _BYTE_ORDER_MARKS = (
@@ -52,7 +52,7 @@ _Place = tuple[str, str, int]
 """Name, id and line of an element."""
 
 
-class _Numbers:
+class _ElementIndex:
     """Maps a report to the zero-based index of its element in document order."""
 
     def __init__(self, root: Element) -> None:
@@ -68,7 +68,7 @@ class _Numbers:
                 self._inside.setdefault((name_of(parent), parent.get("id", ""), line), self.count)
             self.count += 1
 
-    def of(self, report: Report) -> int | None:
+    def index_of(self, report: Report) -> int | None:
         """Return the index of the reported element, or of its child on the reported line, such as a reference."""
         place = (report.element, report.id, report.line)
         return self._by_place.get(place, self._inside.get(place))

@@ -33,7 +33,7 @@ def version_of(claim: str) -> Version:
     return (int(major), int(minor)) if is_number(major) and is_number(minor) else _LAST
 
 
-def is_former(claim: str) -> bool:
+def is_legacy_schema(claim: str) -> bool:
     """Return whether a schema predates 3.0, and so allows options that were later renamed or moved.
 
     Only the upgrade code handles those options. The scheduler understands both forms of all later changes.

@@ -32,7 +32,7 @@ class SizeLimit:
         """The last measured size. None until enough has been written to justify a measurement."""
         self._measured_at = Milliseconds(0)
 
-    def take(self, size: int, root: Element, now: Milliseconds) -> None:
+    def reserve(self, size: int, root: Element, now: Milliseconds) -> None:
         """Account for a write of `size` bytes. Raise `InvalidRequestError` if it would exceed the limit."""
         if size and self._is_reached(size) and self._may_measure(now):
             self._measured, self._measured_at, self._came = size_of(root), now, 0

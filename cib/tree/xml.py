@@ -86,7 +86,7 @@ def parse_cib(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES
     return root
 
 
-def parse_own(data: bytes) -> Element:
+def parse_bundled(data: bytes) -> Element:
     """Parse a trusted XML file shipped with Pacekeeper, keeping its text and stripping namespaces from tags."""
     root = etree.fromstring(data, etree.XMLParser(remove_comments=True))
     for element in root.iter():
@@ -331,7 +331,7 @@ _ANYWHERE = re.compile(r"""//(?=[A-Za-z_][\w.-]*(?:\[@[\w.-]+=(?:'[^']*'|"[^"]*"
 """Matches an XPath that starts with `//tag[@name='value']`."""
 
 
-def _quicker(expression: str) -> str:
+def _optimised(expression: str) -> str:
     """Rewrite a leading `//x` as `/descendant::x` where that is equivalent. libxml2 runs it three times faster."""
     return f"/descendant::{expression[2:]}" if _ANYWHERE.match(expression) else expression
 
@@ -351,7 +351,7 @@ def select(root: Element, expression: str) -> list[Element | tuple[str, str]]:
     """
     try:
         _refuse_costly(root, expression)
-        found = root.getroottree().xpath(_quicker(expression))
+        found = root.getroottree().xpath(_optimised(expression))
     except (etree.XPathError, ValueError):
         return []
     if not isinstance(found, list):

@@ -45,7 +45,7 @@ _CHEAP = frozenset({"last", "position", "count", "local-name", "namespace-uri", 
                     "floor", "ceiling", "round"})  # fmt: skip
 
 
-class _Found(NamedTuple):
+class _NodeSetEstimate(NamedTuple):
     """Upper bounds on the matches of a subexpression over all its evaluations."""
 
     times: float
@@ -105,7 +105,7 @@ def work(expression: str, elements: float, answered: bool = False) -> float:
     """Return the worst-case cost of an XPath in a document with this many elements, or raise `NotEstimated`."""
     if len(expression) > EXPRESSION_MAX:
         raise NotEstimated(f"the expression is too long ({len(expression)} characters)")
-    reader = _Reader(expression, elements)
+    reader = _Estimator(expression, elements)
     try:
         found = reader.expression(1.0, 1.0)
     except RecursionError:
@@ -115,14 +115,14 @@ def work(expression: str, elements: float, answered: bool = False) -> float:
     return reader.work + (elements * DEPTH * _COPIED if copied else 0)
 
 
-class _Reader:
+class _Estimator:
     """Parses an XPath expression and sums the cost of its parts."""
 
     def __init__(self, expression: str, elements: float) -> None:
         self.work = 0.0
         self._elements = elements
         self._length = 1 + len(expression) / 64
-        self._tokens = words_of(expression)
+        self._tokens = tokenise(expression)
         self._at = 0
 
     # --- tokens
@@ -133,14 +133,14 @@ class _Reader:
     def _kind(self) -> str:
         return self._tokens[self._at][0]
 
-    def _take(self) -> str:
+    def _consume(self) -> str:
         word = self._next()
         self._at += 1
         return word
 
     def _skip(self, *words: str) -> str:
         """Consume and return the next token if it is one of `words`. Otherwise return an empty string."""
-        return self._take() if self._kind() == "sign" and self._next() in words else ""
+        return self._consume() if self._kind() == "sign" and self._next() in words else ""
 
     def expect(self, word: str) -> None:
         """Consume the given token. Raise `NotEstimated` if the next token differs."""
@@ -150,7 +150,7 @@ class _Reader:
 
     # --- expressions
 
-    def expression(self, times: float, repeated: float) -> _Found | None:
+    def expression(self, times: float, repeated: float) -> _NodeSetEstimate | None:
         """Parse an expression. Return its estimated matches if it is a single node set, or else None.
 
         `times` is the number of evaluations, and `repeated` is the number for the same context element.
@@ -158,7 +158,7 @@ class _Reader:
         before = self._operand(times, repeated)
         alone = True
         while self._kind() == "operator":
-            comparison = self._take() in COMPARISONS
+            comparison = self._consume() in COMPARISONS
             operand = self._operand(times, repeated)
             self.work += times
             if comparison and before is not None and operand is not None:
@@ -169,9 +169,9 @@ class _Reader:
             before, alone = operand, False
         return before if alone else None
 
-    def _operand(self, times: float, repeated: float) -> _Found | None:
+    def _operand(self, times: float, repeated: float) -> _NodeSetEstimate | None:
         while self._kind() == "operator" and self._next() == "-":
-            self._take()
+            self._consume()
         found = self._path(times, repeated)
         while self._skip("|"):
             other = self._path(times, repeated)
@@ -180,10 +180,10 @@ class _Reader:
             size = found.size + other.size
             self.work += (found.total + other.total) * size * _COMPARED
             repeated_in_both, nested = found.repeated + other.repeated, found.nested or other.nested
-            found = _Found(times, found.total + other.total, repeated_in_both, size, nested=nested)
+            found = _NodeSetEstimate(times, found.total + other.total, repeated_in_both, size, nested=nested)
         return found
 
-    def _as_text(self, found: _Found) -> None:
+    def _as_text(self, found: _NodeSetEstimate) -> None:
         """Add the cost of converting the matches to strings, which visits all their descendants."""
         if found.attributes:
             self.work += found.total * self._length
@@ -192,11 +192,11 @@ class _Reader:
 
     # --- paths
 
-    def _path(self, times: float, repeated: float) -> _Found | None:
-        start = _Found(times, times, repeated, 1.0)
+    def _path(self, times: float, repeated: float) -> _NodeSetEstimate | None:
+        start = _NodeSetEstimate(times, times, repeated, 1.0)
         root = self._skip("/", "//")
         if root:
-            found = _Found(times, times, times, 1.0)
+            found = _NodeSetEstimate(times, times, times, 1.0)
             if root == "/" and not self._begins_step():
                 return found
             return self._steps(self._everything_in(found) if root == "//" else found)
@@ -219,25 +219,25 @@ class _Reader:
         following = self._tokens[min(self._at + 1, len(self._tokens) - 1)][1]
         return self._kind() == "name" and (following != "(" or self._next() in _NODE_TYPES)
 
-    def _steps(self, found: _Found) -> _Found:
+    def _steps(self, found: _NodeSetEstimate) -> _NodeSetEstimate:
         found = self._step(found)
         while separator := self._skip("/", "//"):
             found = self._step(self._everything_in(found) if separator == "//" else found)
         self.work += found.total
         return found
 
-    def _step(self, found: _Found) -> _Found:
+    def _step(self, found: _NodeSetEstimate) -> _NodeSetEstimate:
         if short := self._skip(".", ".."):
             return found if short == "." else self._along("parent", found)[0]._replace(nested=True)
         axis = "attribute" if self._skip("@") else "child"
-        name = self._take() if self._next() == "*" or self._kind() == "name" else ""
+        name = self._consume() if self._next() == "*" or self._kind() == "name" else ""
         if axis == "child" and self._skip("::"):
-            axis, name = name, self._take()
+            axis, name = name, self._consume()
         if not name:
             raise NotEstimated(f"expected a location step, found '{self._next()}'")
         if self._skip("("):
             if self._kind() == "literal":
-                self._take()
+                self._consume()
             self.expect(")")
         result, looked_at, repeated = self._along(axis, found)
         anything = name in ("*", "node") and not result.attributes
@@ -246,7 +246,9 @@ class _Reader:
         while self._next() == "[" and self._kind() == "sign":
             single = single or self._names_one()
             self._condition(looked_at, repeated)
-        return _Found(result.times, min(result.total, result.times), result.repeated, 1.0) if single else result
+        return (
+            _NodeSetEstimate(result.times, min(result.total, result.times), result.repeated, 1.0) if single else result
+        )
 
     def _names_one(self) -> bool:
         """Return whether the next predicate has the form `[@id='…']` or `[@uname='…']`."""
@@ -256,10 +258,10 @@ class _Reader:
             ["[", "@", name, "=", "]"] for name in IDENTITIES
         ]
 
-    def _everything_in(self, found: _Found) -> _Found:
+    def _everything_in(self, found: _NodeSetEstimate) -> _NodeSetEstimate:
         return self._along("descendant-or-self", found)[0]._replace(nested=True)
 
-    def _along(self, axis: str, found: _Found) -> tuple[_Found, float, float]:
+    def _along(self, axis: str, found: _NodeSetEstimate) -> tuple[_NodeSetEstimate, float, float]:
         """Estimate a step along an axis. Return its matches, the total visits, and the visits per element."""
         times, total, repeated, size = found[:4]
         n = self._elements
@@ -268,25 +270,25 @@ class _Reader:
         match axis:
             case "child":
                 looked_at = min(n * repeated, total * n)
-                result = _Found(times, looked_at, repeated, n)
+                result = _NodeSetEstimate(times, looked_at, repeated, n)
             case "attribute" | "namespace":
-                result = _Found(times, total, repeated, size, attributes=True)
+                result = _NodeSetEstimate(times, total, repeated, size, attributes=True)
             case "self":
                 result = found
             case "parent":
                 again = min(total, repeated * n)
-                result = _Found(times, total, min(times, again), size)
+                result = _NodeSetEstimate(times, total, min(times, again), size)
             case "descendant" | "descendant-or-self":
                 again = min(total, repeated * DEPTH)
                 looked_at = n * again
                 each = min(times, again)
-                result = _Found(times, n * each, each, n)
+                result = _NodeSetEstimate(times, n * each, each, n)
             case "ancestor" | "ancestor-or-self":
                 looked_at, again = total * DEPTH, min(total, repeated * n)
-                result = _Found(times, looked_at, min(times, again), n if several else DEPTH)
+                result = _NodeSetEstimate(times, looked_at, min(times, again), n if several else DEPTH)
             case "following" | "preceding" | "following-sibling" | "preceding-sibling":
                 looked_at, again = total * n, total
-                result = _Found(times, min(looked_at, times * n), min(times, total), n)
+                result = _NodeSetEstimate(times, min(looked_at, times * n), min(times, total), n)
             case _:
                 raise NotEstimated(f"unknown axis '{axis}'")
         self.work += looked_at
@@ -302,8 +304,8 @@ class _Reader:
 
     # --- values
 
-    def _value(self, times: float, repeated: float) -> _Found | None:
-        kind, word = self._kind(), self._take()
+    def _value(self, times: float, repeated: float) -> _NodeSetEstimate | None:
+        kind, word = self._kind(), self._consume()
         if kind in ("literal", "number"):
             return None
         if kind == "sign" and word == "(":
@@ -323,7 +325,7 @@ class _Reader:
             case "translate":  # It searches a second string for each character.
                 self.work += times * self._length * 16
             case "id":
-                return _Found(times, times, times, 1.0)
+                return _NodeSetEstimate(times, times, times, 1.0)
             case _:
                 self.work += times * (1 if word in _CHEAP else self._length)
         return None
@@ -355,7 +357,7 @@ class NotEstimated(ValueError):
     """The XPath is malformed or uses a feature whose cost cannot be estimated."""
 
 
-def words_of(expression: str) -> list[tuple[str, str]]:
+def tokenise(expression: str) -> list[tuple[str, str]]:
     """Split an XPath into (kind, text) tokens, followed by an end token."""
     found: list[tuple[str, str]] = []
     at, before = 0, END

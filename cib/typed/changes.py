@@ -158,7 +158,7 @@ _Steps = Sequence[tuple[str, str | None]]
 
 def classify(patch: Patch, document: Document) -> list[Change]:
     """Return a patch's changes as typed events, in order. `document` must already have the patch applied."""
-    reading = _Reading(document)
+    reading = _Classifier(document)
     for change in patch.changes:
         reading.add(change)
     return reading.result()
@@ -166,14 +166,14 @@ def classify(patch: Patch, document: Document) -> list[Change]:
 
 def deleted_attributes(patch: Patch, document: Document) -> list[tuple[str, str]]:
     """Return the (node, name) of each transient attribute that the patch deletes individually."""
-    reading = _Reading(document)
+    reading = _Classifier(document)
     for change in patch.changes:
         if isinstance(change, Delete) and "/transient_attributes" in change.path:
             reading.add(change)
     return [(change.node, change.name) for change in reading.result() if isinstance(change, AttributeChanged)]
 
 
-class _Reading:
+class _Classifier:
     """Collects the typed change events for one patch."""
 
     def __init__(self, document: Document) -> None:

@@ -55,7 +55,7 @@ def _pairs(document: Document, node_id: str) -> Iterator[tuple[Element, Element,
                 yield block, content, pair
 
 
-def may_decide(document: Document, name: str) -> bool:
+def may_affect_scheduling(document: Document, name: str) -> bool:
     """Return whether a node attribute can affect scheduling: it is built in, or the configuration refers to it.
 
     Names are compared in their id form, because a patch gives only the id of a deleted attribute.

@@ -3,8 +3,8 @@
 The stored document is unchanged until a user upgrades it (`cib.upgrade.steps`). Pacemaker's scheduler and tools do the
 same, so an old cib.xml works without modification.
 
-Only schemas before 3.0 need this (see `cib.tree.schema_versions.is_former`). The scheduler understands both the 3.x and
-the 4.0 syntax.
+Only schemas before 3.0 need this (see `cib.tree.schema_versions.is_legacy_schema`). The scheduler understands both the
+3.x and the 4.0 syntax.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from cib.upgrade.steps import LAST_OF_3, upgrade, with_status_of
 from cib.values.reports import Report
 
 
-class PresentForm(NamedTuple):
+class UpgradedCopy(NamedTuple):
     """The result of upgrading a document in memory."""
 
     root: Element
@@ -27,23 +27,23 @@ class PresentForm(NamedTuple):
     """Warnings about settings that were dropped or changed their meaning."""
 
 
-def present_form(root: Element) -> PresentForm:
+def upgrade_in_memory(root: Element) -> UpgradedCopy:
     """Return a document with current option names and locations, leaving the original unchanged.
 
     Raise `SchemaError` if the upgrade fails, because the configuration would otherwise be misread.
     """
     if not has_former_options(root):
-        return PresentForm(root)
+        return UpgradedCopy(root)
     result = upgrade(root, until=LAST_OF_3)
     if result.version != LAST_OF_3:
         claim = root.get("validate-with", "")
         raise SchemaError(
             f"the configuration cannot be used because it cannot be upgraded from the schema {claim}", result.failures
         )
-    return PresentForm(result.root, result.changes)
+    return UpgradedCopy(result.root, result.changes)
 
 
-def in_present_form(root: Element) -> PresentForm:
-    """Upgrade a document in memory like `present_form`. If a copy is made, the status is moved into it."""
-    form = present_form(root)
-    return PresentForm(with_status_of(root, form.root), form.changes)
+def upgrade_with_status(root: Element) -> UpgradedCopy:
+    """Upgrade a document in memory like `upgrade_in_memory`. If a copy is made, the status is moved into it."""
+    form = upgrade_in_memory(root)
+    return UpgradedCopy(with_status_of(root, form.root), form.changes)

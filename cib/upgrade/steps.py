@@ -67,13 +67,13 @@ def upgrade(root: Element, grammars: Grammars | None = None, until: str = NEWEST
         return Upgrade(root, claim if claim == NONE else "", (), ())
     reached, version = root, ""
     changes: list[Report] = []
-    failures = _wrong(root, claim, grammars)
+    failures = _validation_errors(root, claim, grammars)
     if not failures:
         version = claim
     for series, following in zip(_SERIES, (*_SERIES[1:], None), strict=True):
         if names.index(series.last) < names.index(claim):
             continue
-        wrong = _wrong(reached, series.last, grammars)
+        wrong = _validation_errors(reached, series.last, grammars)
         if wrong:
             failures = failures or wrong
             if version:
@@ -82,12 +82,12 @@ def upgrade(root: Element, grammars: Grammars | None = None, until: str = NEWEST
         version, failures = series.last, ()
         if version == until:
             break
-        if following is None or not _wrong(reached, following.first, grammars):
+        if following is None or not _validation_errors(reached, following.first, grammars):
             continue
         candidate = _without_status(reached)
         candidate.set("validate-with", following.first)
         told = following.transform(candidate)
-        failures = tuple(report for report in told if report.severity == "error") or _wrong(
+        failures = tuple(report for report in told if report.severity == "error") or _validation_errors(
             candidate, following.first, grammars
         )
         if failures:
@@ -108,7 +108,7 @@ def with_status_of(old: Element, new: Element) -> Element:
     return new
 
 
-def _wrong(root: Element, version: str, grammars: Grammars | None) -> tuple[Report, ...]:
+def _validation_errors(root: Element, version: str, grammars: Grammars | None) -> tuple[Report, ...]:
     return conformance(root, version, grammars) or integrity(root, version)
 
 

@@ -35,7 +35,7 @@ def upgrade_to_3(root: Element) -> list[Report]:
     """Upgrade a document to schema 3.0 in place, and return reports about dropped or changed settings."""
     configuration = root.find("configuration")
     assert configuration is not None, "a valid document has a configuration section"
-    _write_out(configuration)
+    _expand_references(configuration)
     told = UpgradeReports()
     step = _Step(configuration, told)
     step.cluster_options()
@@ -49,11 +49,11 @@ def upgrade_to_3(root: Element) -> list[Report]:
         for name in ("score-attribute", "score-attribute-mangle"):
             if colocation.attrib.pop(name, None) is not None:
                 told.lost(colocation, f"attribute '{name}' is dropped: it had no effect")
-    _refer_again(configuration)
+    _restore_references(configuration)
     return told.reports
 
 
-def _write_out(configuration: Element) -> None:
+def _expand_references(configuration: Element) -> None:
     """Replace each set that has an `id-ref` with a copy of its target, if that is a set of the same kind."""
     for holder in [each for each in configuration.iter(*_SETS) if each.get("id-ref") is not None]:
         wanted = holder.get("id-ref", "")
@@ -68,7 +68,7 @@ def _write_out(configuration: Element) -> None:
         replace_element(holder, written)
 
 
-def _refer_again(configuration: Element) -> None:
+def _restore_references(configuration: Element) -> None:
     """Turn expanded sets back into references if they still equal their originals."""
     for written in [each for each in configuration.iter(*_SETS) if each.get("id", "").startswith(_COPY)]:
         wanted = written.get("id", "").removeprefix(_COPY)
@@ -243,14 +243,14 @@ class _Step:
             if operation.get("name") not in _ONCE_PER_RESOURCE:
                 self._told.lost(pair, f"requires={value} is dropped: it applies only to start and promote operations")
             else:
-                moved = _like(holder, f"{_NEW}{holder.get('id', '')}")
+                moved = _meta_set_like(holder, f"{_NEW}{holder.get('id', '')}")
                 moved.append(pair)
                 if moved.find("rule") is None:
                     new.clear()
                 new[moved.get("id", "")] = moved
 
 
-def _like(holder: Element, identity: str) -> Element:
+def _meta_set_like(holder: Element, identity: str) -> Element:
     """Return a new `meta_attributes` set with the same score and rule as `holder`."""
     new = new_element("meta_attributes", id=identity)
     if (score := holder.get("score")) is not None:
@@ -281,7 +281,7 @@ def _to_operation_meta(operation: Element) -> None:
         target.extend(always)
     for holder, pairs in moved:
         if pairs and holder.find("rule") is not None:
-            target = _like(holder, f"{_NEW}{holder.get('id', '')}")
+            target = _meta_set_like(holder, f"{_NEW}{holder.get('id', '')}")
             target.extend(pairs)
             operation.append(target)
 

@@ -43,7 +43,7 @@ def upgrade_to_4(root: Element) -> list[Report]:
     for date in configuration.iter("date_spec"):
         if date.attrib.pop("moon", None) is not None:
             told.lost(date, "attribute 'moon' is dropped: rules no longer support moon phases")
-    spell_out_locations(configuration, PREFIX, told)
+    split_locations(configuration, PREFIX, told)
     remove_unsupported(configuration, told)
     _restore_referenced(configuration, before)
     _repair_permissions(configuration, told)
@@ -216,7 +216,7 @@ def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
 # In schema 4.0, a location constraint has at most one rule, and constraints have no lifetime.
 
 
-def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:
+def split_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:
     """Create one location constraint per rule, and convert lifetimes to rules. New ids start with `prefix`."""
     section = configuration.find("constraints")
     assert section is not None, "a valid document has a constraints section"
@@ -227,7 +227,7 @@ def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReport
         parts = [constraint]
         if len(constraint.findall("rule")) > 1:
             parts = _split(constraint, prefix)
-            _follow(configuration, constraint.get("id", ""), [part.get("id", "") for part in parts])
+            _retarget_permissions(configuration, constraint.get("id", ""), [part.get("id", "") for part in parts])
             for part in parts:
                 constraint.addprevious(part)
             section.remove(constraint)
@@ -270,7 +270,7 @@ def _as_references(element: Element) -> Element:
     return holder
 
 
-def _follow(configuration: Element, old: str, new: list[str]) -> None:
+def _retarget_permissions(configuration: Element, old: str, new: list[str]) -> None:
     """Make the ACL permissions for a location constraint apply to all constraints that it was split into."""
     any_of_them = " or ".join([f"@id = '{name}'" for name in new])
     for permission in configuration.iter("acl_permission"):

@@ -74,7 +74,7 @@ def parse_period(text: str, zone: tzinfo, now: int) -> tuple[tuple[int, tzinfo],
     return (start, there), parse_moment(second, zone, now)
 
 
-def written(instant: int, zone: tzinfo = UTC, form: str = CALENDAR) -> str:
+def format_instant(instant: int, zone: tzinfo = UTC, form: str = CALENDAR) -> str:
     """Format a Unix time in a time zone, with its UTC offset. The formats in seconds ignore the zone."""
     if form == SECONDS:
         return str(instant - _FIRST_YEAR_S)

@@ -13,19 +13,19 @@ from functools import lru_cache
 
 import msgspec
 
-from cib.values.posix_points import Point, Points, holds
-from cib.values.posix_syntax import Reader, is_word
+from cib.values.posix_points import Nfa, NfaState, anchor_matches
+from cib.values.posix_syntax import RegexParser, is_word
 
 _REMEMBERED_MAX = 200_000
 """The limit on NFA states held in the DFA cache. When it is exceeded, the cache is cleared."""
 
 
-class _Ways(msgspec.Struct):
+class _DfaState(msgspec.Struct):
     """A DFA state: the NFA states that are active after some input, and the cached transitions."""
 
     points: frozenset[int]
     before: str
-    following: dict[str, _Ways | None] = {}
+    following: dict[str, _DfaState | None] = {}
     """The next state for each character (empty at the end of the input). None means that the pattern matched."""
 
 
@@ -33,17 +33,17 @@ class PosixPattern:
     """A compiled POSIX extended regular expression. The constructor raises `PatternError` for invalid syntax."""
 
     def __init__(self, text: str) -> None:
-        reader = Reader(text)
-        self._points = Points(reader.read())
+        reader = RegexParser(text)
+        self._points = Nfa(reader.read())
         self._groups = reader.groups
-        self._begin = _Ways(frozenset(), "")
-        self._known: dict[tuple[frozenset[int], str], _Ways] = {}
+        self._begin = _DfaState(frozenset(), "")
+        self._known: dict[tuple[frozenset[int], str], _DfaState] = {}
         self.remembered = 0
         """The total number of NFA states in all cached DFA states."""
 
     def is_in(self, text: str) -> bool:
         """Return whether the pattern matches anywhere in `text`."""
-        ways: _Ways | None = self._begin
+        ways: _DfaState | None = self._begin
         for character in (*text, ""):
             assert ways is not None
             ways = ways.following[character] if character in ways.following else self._follow(ways, character)
@@ -51,10 +51,10 @@ class PosixPattern:
                 return True
         return False
 
-    def _follow(self, ways: _Ways, character: str) -> _Ways | None:
+    def _follow(self, ways: _DfaState, character: str) -> _DfaState | None:
         # A match can start anywhere, so the start state is always active.
         starts = [self._points.first, *(self._points.all[number] for number in ways.points)]
-        reached = _reach(starts, ways.before, character)
+        reached = _epsilon_closure(starts, ways.before, character)
         found = None
         if self._points.last not in reached:
             points = [point.ways[0].number for point in reached if point.test and character and point.test(character)]
@@ -62,7 +62,7 @@ class PosixPattern:
         ways.following[character] = found
         return found
 
-    def _remember(self, points: frozenset[int], before: str) -> _Ways:
+    def _remember(self, points: frozenset[int], before: str) -> _DfaState:
         known = self._known.get((points, before))
         if known is None:
             self.remembered += len(points) + 1
@@ -70,7 +70,7 @@ class PosixPattern:
                 self._known.clear()
                 self._begin.following.clear()
                 self.remembered = len(points) + 1
-            known = self._known[points, before] = _Ways(points, before)
+            known = self._known[points, before] = _DfaState(points, before)
         return known
 
     # Capture groups
@@ -85,19 +85,19 @@ class PosixPattern:
 
     def _span(self, text: str) -> tuple[int, int]:
         """Return the start and end of the leftmost longest match, which must exist."""
-        open_since: dict[Point, int] = {}
+        open_since: dict[NfaState, int] = {}
         start, end = len(text) + 1, 0
         for at in range(len(text) + 1):
             before, after = text[at - 1 : at] if at else "", text[at : at + 1]
             if start > len(text):
                 open_since.setdefault(self._points.first, at)
-            following: dict[Point, int] = {}
-            reached: dict[Point, None] = {}
+            following: dict[NfaState, int] = {}
+            reached: dict[NfaState, None] = {}
             # Process earlier starts first, so that each state belongs to the leftmost match that reaches it.
             for since in sorted(set(open_since.values())):
                 if since > start:
                     break
-                fresh = _reach([p for p, s in open_since.items() if s == since], before, after, reached)
+                fresh = _epsilon_closure([p for p, s in open_since.items() if s == since], before, after, reached)
                 if self._points.last in fresh:
                     start, end = since, at
                 for point in fresh:
@@ -108,16 +108,16 @@ class PosixPattern:
 
     def _spans_of_groups(self, text: str, start: int, end: int) -> dict[int, tuple[int, int]]:
         """Return the span of each participating group in the match from `start` to `end`."""
-        return _groups_on(self._way(text, start, end))
+        return _groups_on(self._match_path(text, start, end))
 
-    def _way(self, text: str, start: int, end: int) -> list[tuple[Point, int]]:
+    def _match_path(self, text: str, start: int, end: int) -> list[tuple[NfaState, int]]:
         """Return the preferred NFA path for the match that ends at `end`, as (state, offset) pairs.
 
         No state is tried twice at the same offset, which keeps the time linear.
         """
-        came_from: dict[tuple[Point, int, bool], tuple[Point, int, bool] | None] = {}
+        came_from: dict[tuple[NfaState, int, bool], tuple[NfaState, int, bool] | None] = {}
         first = (self._points.first, start, False)
-        waiting: list[tuple[tuple[Point, int, bool], tuple[Point, int, bool] | None]] = [(first, None)]
+        waiting: list[tuple[tuple[NfaState, int, bool], tuple[NfaState, int, bool] | None]] = [(first, None)]
         while waiting:
             here, origin = waiting.pop()
             point, at, _ = here
@@ -127,29 +127,29 @@ class PosixPattern:
                 continue
             came_from[here] = origin
             if point is self._points.last and at == end:
-                return _back(here, came_from)
+                return _trace_back(here, came_from)
             after = text[at : at + 1]
             if point.test is not None:
                 if at < end and point.test(after):
                     waiting.append(((point.ways[0], at + 1, False), here))
-            elif point.place is None or holds(point.place, text[at - 1 : at] if at else "", after):
+            elif point.place is None or anchor_matches(point.place, text[at - 1 : at] if at else "", after):
                 ways = point.ways[1:] if here[2] else point.ways
                 waiting += [((way, at, False), here) for way in reversed(ways)]
         raise AssertionError("every match must have a path through the NFA")
 
 
-def _back(
-    here: tuple[Point, int, bool], came_from: dict[tuple[Point, int, bool], tuple[Point, int, bool] | None]
-) -> list[tuple[Point, int]]:
+def _trace_back(
+    here: tuple[NfaState, int, bool], came_from: dict[tuple[NfaState, int, bool], tuple[NfaState, int, bool] | None]
+) -> list[tuple[NfaState, int]]:
     way = []
-    step: tuple[Point, int, bool] | None = here
+    step: tuple[NfaState, int, bool] | None = here
     while step is not None:
         way.append(step[:2])
         step = came_from[step]
     return way[::-1]
 
 
-def _groups_on(way: list[tuple[Point, int]]) -> dict[int, tuple[int, int]]:
+def _groups_on(way: list[tuple[NfaState, int]]) -> dict[int, tuple[int, int]]:
     """Return the group spans along an NFA path. The last repetition wins, unless it is empty and optional."""
     opened: dict[int, int] = {}
     spans: dict[int, tuple[int, int]] = {}
@@ -169,7 +169,9 @@ def _groups_on(way: list[tuple[Point, int]]) -> dict[int, tuple[int, int]]:
     return spans
 
 
-def _reach(starts: list[Point], before: str, after: str, reached: dict[Point, None] | None = None) -> list[Point]:
+def _epsilon_closure(
+    starts: list[NfaState], before: str, after: str, reached: dict[NfaState, None] | None = None
+) -> list[NfaState]:
     """Return the states reachable without consuming input that are not yet in `reached`, and add them to it."""
     seen = {} if reached is None else reached
     found = []
@@ -180,7 +182,7 @@ def _reach(starts: list[Point], before: str, after: str, reached: dict[Point, No
             continue
         seen[point] = None
         found.append(point)
-        if point.test is None and (point.place is None or holds(point.place, before, after)):
+        if point.test is None and (point.place is None or anchor_matches(point.place, before, after)):
             waiting += point.ways
     return found
 

@@ -121,7 +121,7 @@ def size_of(tree: Tree, *, unrolled: bool = False) -> int:
             return 1
 
 
-class Reader:
+class RegexParser:
     """The parser for one regular expression. `groups` counts the capture groups seen so far."""
 
     def __init__(self, text: str) -> None:

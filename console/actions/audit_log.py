@@ -16,10 +16,10 @@ from ipc.note import Note, render
 
 EVENT = "console.did"
 _TEXT_MAX = 500
-Say = Callable[[Note], None]
+AuditLogger = Callable[[Note], None]
 
 
-class OrderGiver(Struct, frozen=True):
+class Requester(Struct, frozen=True):
     """The user who requested an action, with the client address and session ID."""
 
     user: str
@@ -27,12 +27,12 @@ class OrderGiver(Struct, frozen=True):
     session: str = ""
 
 
-def begun(job: Job, asker: OrderGiver) -> Note:
+def start_record(job: Job, asker: Requester) -> Note:
     """Return the audit record for the start of a job."""
     return _note(job, asker, f"{_name(asker)} requested: {job.title}", "begun")
 
 
-def ended(job: Job, asker: OrderGiver) -> Note:
+def end_record(job: Job, asker: Requester) -> Note:
     """Return the audit record for the end of a job. The values of the `outcome` field are a released format."""
     if job.state == DONE:
         return _note(job, asker, f"Completed for {_name(asker)}: {job.title}", "done")
@@ -54,11 +54,11 @@ def to_the_journal(note: Note) -> None:
     sys.stderr.flush()
 
 
-def _name(asker: OrderGiver) -> str:
+def _name(asker: Requester) -> str:
     return asker.user or "unknown user"
 
 
-def _note(job: Job, asker: OrderGiver, text: str, outcome: str) -> Note:
+def _note(job: Job, asker: Requester, text: str, outcome: str) -> Note:
     known = {"user": asker.user, "address": asker.address, "session": asker.session, "command": job.command}
     fields = {name: value for name, value in known.items() if value}
     return Note(

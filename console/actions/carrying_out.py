@@ -11,11 +11,11 @@ from cib.requests import Request
 from cib.tree.xml import parse_xml
 from console.actions.dry_run import MemoryBackend
 from console.actions.jobs import DONE, FAILED, Change, Job
-from console.actions.kinds import Order, OrderKind, rehearse
+from console.actions.kinds import ActionDefinition, Order, simulate_action
 from crmd.client import Client, ClientError
 from ipc import exit_codes
-from manage.actions.outcome import Before, outcome
-from manage.actions.waiting import StillToDo, wait_until_idle
+from manage.actions.outcome import StateBeforeChange, outcome
+from manage.actions.waiting import PendingActions, wait_until_idle
 from manage.backend import Backend
 from manage.configuration.commit import touched_names
 from manage.configuration.plan import explanation_of
@@ -25,17 +25,17 @@ from manage.ground.failure import Failure
 from manage.status.activity import active_nodes
 from manage.status.locating import find_views
 from manage.status.model import ClusterStatus, ResourceView
-from manage.status.readable_part import completed
+from manage.status.readable_part import with_membership
 from manage.status.reader import read_status
 
-TAKING_BACK = "change.take-back"
+UNDO_JOB = "change.take-back"
 """The action that undoes a job. Its `name` is the job ID."""
 MISHAPS_MAX = 20
-_UNHEARD = (exit_codes.DISCONNECT, exit_codes.TIMEOUT)
+_CONNECTION_LOST = (exit_codes.DISCONNECT, exit_codes.TIMEOUT)
 """Exit codes that mean the connection was lost, so that the result of the action is unknown."""
 
 
-class _Written(Backend):
+class _NotifyingBackend(Backend):
     """A backend wrapper that invokes a callback after each write."""
 
     def __init__(self, backend: Backend, tell: Callable[[], None]) -> None:
@@ -55,14 +55,14 @@ class _Written(Backend):
         return self._backend.client()
 
 
-class _Completed(_Written):
+class _PartialViewBackend(_NotifyingBackend):
     """A backend wrapper that adds the public cluster state to a CIB that an ACL has filtered."""
 
     def read(self) -> bytes:
-        return completed(super().read(), self.client().state())
+        return with_membership(super().read(), self.client().state())
 
 
-def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Change], None]) -> None:
+def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Change], None]) -> None:
     """Run a job and wait until the cluster has settled. Pass its configuration change to `keep` for undo.
 
     The job's state is set last, so other threads never see a finished job with incomplete results. Expected errors are
@@ -72,8 +72,8 @@ def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Chang
     try:
         if backend.live:
             with backend.client():
-                backend = _Completed(backend, lambda: None) if job.sees_a_part else backend
-                before = Before.now(backend)
+                backend = _PartialViewBackend(backend, lambda: None) if job.sees_a_part else backend
+                before = StateBeforeChange.now(backend)
                 _work(backend, job, kind, keep, before.data)
                 if not kind.leads_nowhere:
                     wait_until_idle(backend, lambda progress: _report_pending(job, progress))
@@ -84,11 +84,11 @@ def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Chang
             state = DONE
     except (Failure, LanguageError, CibError, ClientError) as error:
         for detail in error.details if isinstance(error, Failure | ClientError) else ():
-            job.tell(detail)
-        job.tell(str(error))
-        job.is_known = job.written is None or getattr(error, "rc", 0) not in _UNHEARD
+            job.add_message(detail)
+        job.add_message(str(error))
+        job.is_known = job.written is None or getattr(error, "rc", 0) not in _CONNECTION_LOST
     except Exception as error:
-        job.tell(f"internal error in the console: {error!r}")
+        job.add_message(f"internal error in the console: {error!r}")
         raise
     finally:
         job.ended = int(time.time())
@@ -96,32 +96,34 @@ def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Chang
 
 
 def _report_pending(job: Job, progress: object) -> None:
-    if isinstance(progress, StillToDo):
-        job.tell(f"Pending after {progress.after_s:.0f} s: {', '.join(progress.plans)}")
+    if isinstance(progress, PendingActions):
+        job.add_message(f"Pending after {progress.after_s:.0f} s: {', '.join(progress.plans)}")
 
 
-def _compare(backend: Backend, job: Job, before: Before) -> None:
+def _compare(backend: Backend, job: Job, before: StateBeforeChange) -> None:
     """Record in the job every difference between the predicted and the actual result."""
-    unmet = missed(backend.read(), job.order, with_reasons=not job.sees_a_part)
+    unmet = unmet_goals(backend.read(), job.order, with_reasons=not job.sees_a_part)
     # Explaining why a service is stopped requires read access to the whole CIB.
     came = outcome(backend, before, () if unmet or job.sees_a_part else job.promised)
     job.mishaps, job.holds = [*came.mishaps[:MISHAPS_MAX], *unmet[:MISHAPS_MAX]], bool(unmet)
     for sentence in () if job.sees_a_part else (*came.others, *came.unserved):
-        job.tell(sentence)
+        job.add_message(sentence)
     job.told += job.mishaps
 
 
-def _work(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Change], None], before: bytes) -> None:
+def _work(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Change], None], before: bytes) -> None:
     def written() -> None:
         job.written = job.written or int(time.time())
 
-    kind.work(_Written(backend, written), job.order, job.tell)
+    kind.work(_NotifyingBackend(backend, written), job.order, job.add_message)
     if not kind.leads_nowhere:
         written()
-    _remember(job, kind, before, keep, is_live=backend.live)
+    _record_undo(job, kind, before, keep, is_live=backend.live)
 
 
-def _remember(job: Job, kind: OrderKind, before: bytes, keep: Callable[[Change], None], *, is_live: bool) -> None:
+def _record_undo(
+    job: Job, kind: ActionDefinition, before: bytes, keep: Callable[[Change], None], *, is_live: bool
+) -> None:
     """Record how to undo the job.
 
     The action is replayed on a copy, which excludes concurrent changes by other users.
@@ -137,11 +139,11 @@ def _remember(job: Job, kind: OrderKind, before: bytes, keep: Callable[[Change],
         return
     trial = MemoryBackend(Document.from_bytes(before))
     change_before = trial.document.to_bytes_without_status()
-    rehearse(kind, trial, job.order, lambda sentence: None)
+    simulate_action(kind, trial, job.order, lambda sentence: None)
     change = Change(change_before, trial.document.to_bytes_without_status())
     if touched_names(WorkingCopy.between(parse_xml(change.before), parse_xml(change.after))):
         keep(change)
-        job.back = Order(TAKING_BACK, job.id)
+        job.back = Order(UNDO_JOB, job.id)
 
 
 # Checks of the requested state, made when the cluster is idle.
@@ -152,7 +154,7 @@ _RESTS = ("resource.stop",)
 _PROMOTED = "Promoted"
 
 
-def missed(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
+def unmet_goals(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
     """Return a message for each resource that did not reach the requested state in the CIB `data`."""
     if order.action == "node.standby":
         return _still_there(data, order.name)
@@ -160,13 +162,13 @@ def missed(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
         return []
     status, found = read_status(data), []
     for name in order.names:
-        is_so, words = _judged(status, order, name)
+        is_so, words = _check_goal(status, order, name)
         if not is_so:
             found.append(f"{name} {words}" + (f": {explanation_of(data, name)[0]}" if with_reasons else ""))
     return found
 
 
-def _judged(status: ClusterStatus, order: Order, name: str) -> tuple[bool, str]:
+def _check_goal(status: ClusterStatus, order: Order, name: str) -> tuple[bool, str]:
     """Return whether a resource is in the requested state, and the message to show if it is not."""
     views = find_views(status.resources, name)
     nodes = [node.name for view in views for node in view.running_on()]

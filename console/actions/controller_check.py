@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cib.errors import AccessDeniedError, InvalidRequestError, NoQuorumError, NotKeptError, SchemaError
 from cib.requests import Write
-from console.actions.order_queue import Rehearsed, Shown
+from console.actions.order_queue import DryRunResult, Shown
 from crmd.client import ClientError
 from manage.backend import Backend
 from manage.ground.failure import Failure
@@ -19,7 +19,7 @@ _VERDICTS = {each.rc for each in (AccessDeniedError, InvalidRequestError, NoQuor
 NOT_CHECKED = "ACLs and quorum were not checked. The cluster may still reject this change."
 
 
-async def checked(found: Rehearsed, connect: Callable[[], Awaitable[Backend]], within_s: float) -> Shown:
+async def checked(found: DryRunResult, connect: Callable[[], Awaitable[Backend]], within_s: float) -> Shown:
     """Return the preview, with a note if the controller gives no verdict in time. Raises Failure for a rejection."""
     if not found.writes:
         return found.shown

@@ -52,7 +52,7 @@ class Job(Struct):
     sees_a_part: bool = False
     """Whether an ACL may hide part of the cluster from the job's user."""
 
-    def tell(self, sentence: str) -> None:
+    def add_message(self, sentence: str) -> None:
         """Append a progress message, unless it repeats the previous one or the limit is reached."""
         if len(self.told) < _TOLD_MAX and sentence not in self.told[-1:]:
             self.told.append(sentence)
@@ -65,7 +65,7 @@ class Change(Struct, frozen=True):
     after: bytes
 
 
-class _Kept(Struct, frozen=True):
+class _StoredJob(Struct, frozen=True):
     """A stored job with its compressed `Change`, which is empty if the job changed no configuration."""
 
     job: Job
@@ -79,8 +79,8 @@ class Jobs:
         """Load earlier jobs from `memory`, the descriptor of a private file that outlives this process, if given."""
         self._memory = memory
         self._one = Lock()
-        self._kept: dict[str, _Kept] = {}
-        self._remember()
+        self._kept: dict[str, _StoredJob] = {}
+        self._load()
 
     def __contains__(self, name: str) -> bool:
         return name in self._kept
@@ -95,11 +95,11 @@ class Jobs:
         return replace(kept.job)
 
     def add(self, job: Job) -> None:
-        self._put(_Kept(job))
+        self._put(_StoredJob(job))
 
     def keep(self, job: Job, change: Change) -> None:
         """Store the configuration change of a job for undo."""
-        self._put(_Kept(job, zlib.compress(msgspec.msgpack.encode(change))))
+        self._put(_StoredJob(job, zlib.compress(msgspec.msgpack.encode(change))))
 
     def change(self, name: str, user: str) -> Change:
         """Return the configuration change of a user's job. Raise Failure if there is nothing to undo."""
@@ -117,24 +117,24 @@ class Jobs:
             os.ftruncate(self._memory, 0)
             os.pwrite(self._memory, data, 0)
 
-    def _put(self, kept: _Kept) -> None:
+    def _put(self, kept: _StoredJob) -> None:
         with self._one:
             self._kept[kept.job.id] = kept
             for old in list(self._kept)[:-JOBS_MAX]:
                 del self._kept[old]
         self.save()
 
-    def _remember(self) -> None:
+    def _load(self) -> None:
         """Load the jobs of the previous web process, and mark unfinished ones as having an unknown result."""
         if self._memory is None:
             return
         data = os.pread(self._memory, os.fstat(self._memory).st_size, 0)
         try:
-            found = msgspec.msgpack.decode(data, type=list[_Kept]) if data else []
+            found = msgspec.msgpack.decode(data, type=list[_StoredJob]) if data else []
         except msgspec.DecodeError:
             found = []  # The write was interrupted, or another version made it.
         for kept in found:
             if kept.job.state == WORKING:
-                kept.job.tell(_INTERRUPTED)
+                kept.job.add_message(_INTERRUPTED)
                 kept.job.state, kept.job.ended, kept.job.is_known = FAILED, int(time.time()), False
             self._kept[kept.job.id] = kept

@@ -26,15 +26,15 @@ class Order(Struct, frozen=True):
         return self.name.split()
 
 
-Tell = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 """A callback that receives progress messages while an action runs."""
-Work = Callable[[Backend, Order, Tell], None]
+Work = Callable[[Backend, Order, ProgressCallback], None]
 """A function that runs an action. It raises Failure or LanguageError to reject the request."""
-Rehearsal = Callable[[MemoryBackend, Order, Tell], None]
+Rehearsal = Callable[[MemoryBackend, Order, ProgressCallback], None]
 """A function that simulates an action on a copy of the CIB."""
 
 
-class OrderKind(Struct, frozen=True):
+class ActionDefinition(Struct, frozen=True):
     """The definition of an action: its labels, shell command, implementation and safety requirements."""
 
     words: str
@@ -66,11 +66,11 @@ class OrderKind(Struct, frozen=True):
     """The action that undoes this one, if reverting the configuration does not."""
 
 
-def needs_cluster(kind: OrderKind) -> bool:
+def needs_cluster(kind: ActionDefinition) -> bool:
     """Return whether an action requires a running cluster."""
     return kind.ends_itself or kind.is_live
 
 
-def rehearse(kind: OrderKind, trial: MemoryBackend, order: Order, tell: Tell) -> None:
+def simulate_action(kind: ActionDefinition, trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
     """Simulate an action on a copy of the CIB. Raise the same errors as the real action."""
     (kind.rehearsal or kind.work)(trial, order, tell)

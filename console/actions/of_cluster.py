@@ -5,10 +5,10 @@ from __future__ import annotations
 from functools import partial
 
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import Order, OrderKind, Tell
+from console.actions.kinds import ActionDefinition, Order, ProgressCallback
 from console.actions.without_status import WithoutStatus
 from ipc import exit_codes
-from manage.actions.asking_devices import ask_all_devices
+from manage.actions.asking_devices import check_all_devices
 from manage.actions.editing import ActionError, read_copy, set_property
 from manage.actions.tickets import change_ticket
 from manage.backend import Backend
@@ -16,12 +16,12 @@ from manage.ground.errors import did_you_mean
 from manage.tickets import SWITCHES, tickets
 
 
-def _property(name: str, value: str, backend: Backend, order: Order, tell: Tell) -> None:
+def _property(name: str, value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
     set_property(WithoutStatus(backend), name, value)
 
 
-def _test_fencing(backend: Backend, order: Order, tell: Tell) -> None:
-    found = ask_all_devices(backend, lambda member: tell(f"Testing the fence devices from {member}"))
+def _test_fencing(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+    found = check_all_devices(backend, lambda member: tell(f"Testing the fence devices from {member}"))
     for member, answers in found.answers.items():
         for each in answers:
             about = f" for {each.target}" if each.target else ""
@@ -29,16 +29,16 @@ def _test_fencing(backend: Backend, order: Order, tell: Tell) -> None:
     for member, reason in found.unasked.items():
         tell(f"{member} could not test any device: {reason}")
     if not found.is_good:
-        reasons = (*found.consequences, *found.bad_answers) or ("some nodes could not run the test",)
+        reasons = (*found.consequences, *found.device_problems) or ("some nodes could not run the test",)
         raise ActionError(1, "fencing does not work as configured", reasons)
     tell("All configured fence devices passed the test for every node")
 
 
-def _nothing(trial: MemoryBackend, order: Order, tell: Tell) -> None:
+def _nothing(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
     """Simulate an action that changes nothing."""
 
 
-def _ticket(verb: str, backend: Backend, order: Order, tell: Tell) -> None:
+def _ticket(verb: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
     root, (attribute, value) = read_copy(backend).cib, SWITCHES[verb]
     known = tickets(root)
     if order.name not in known:
@@ -50,32 +50,32 @@ def _ticket(verb: str, backend: Backend, order: Order, tell: Tell) -> None:
 
 
 KINDS = {
-    "cluster.maintenance": OrderKind(
+    "cluster.maintenance": ActionDefinition(
         "Maintenance",
         "Put the cluster in maintenance mode",
         "crm maintenance on",
         partial(_property, "maintenance-mode", "true"),
     ),
-    "cluster.ready": OrderKind(
+    "cluster.ready": ActionDefinition(
         "End maintenance",
         "Take the cluster out of maintenance mode",
         "crm maintenance off",
         partial(_property, "maintenance-mode", "false"),
     ),
-    "cluster.stop-all": OrderKind(
+    "cluster.stop-all": ActionDefinition(
         "Stop all resources",
         "Stop all resources",
         "crm configure property stop-all-resources=true",
         partial(_property, "stop-all-resources", "true"),
         damage="All services in the cluster will stop, and stay down until you allow resources to start again.",
     ),
-    "cluster.start-all": OrderKind(
+    "cluster.start-all": ActionDefinition(
         "Allow resources to start",
         "Allow all resources to start",
         "crm configure property stop-all-resources=false",
         partial(_property, "stop-all-resources", "false"),
     ),
-    "cluster.fence-test": OrderKind(
+    "cluster.fence-test": ActionDefinition(
         "Test fencing",
         "Test all fence devices",
         "crm cluster fence-test",
@@ -84,7 +84,7 @@ KINDS = {
         rehearsal=_nothing,
         leads_nowhere=True,
     ),
-    "ticket.grant": OrderKind(
+    "ticket.grant": ActionDefinition(
         "Grant",
         "Grant the ticket {}",
         "crm site ticket grant",
@@ -94,7 +94,7 @@ KINDS = {
         damage="This cluster cannot check whether another site holds {}. If one does, both sites will run the "
         "dependent resources (split brain), which can corrupt data.",
     ),
-    "ticket.revoke": OrderKind(
+    "ticket.revoke": ActionDefinition(
         "Revoke",
         "Revoke the ticket {}",
         "crm site ticket revoke",
@@ -102,14 +102,14 @@ KINDS = {
         ("--force",),
         back="ticket.grant",
     ),
-    "ticket.standby": OrderKind(
+    "ticket.standby": ActionDefinition(
         "Standby",
         "Put the ticket {} in standby",
         "crm site ticket standby",
         partial(_ticket, "standby"),
         back="ticket.activate",
     ),
-    "ticket.activate": OrderKind(
+    "ticket.activate": ActionDefinition(
         "Activate",
         "Activate the ticket {}",
         "crm site ticket activate",

@@ -7,7 +7,7 @@ from functools import partial
 
 from cib.document import Document
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import Order, OrderKind, Tell
+from console.actions.kinds import ActionDefinition, Order, ProgressCallback
 from console.actions.without_status import WithoutStatus
 from crmd.client import Client, ClientError
 from manage.actions.editing import ActionError, read_copy
@@ -20,18 +20,18 @@ from manage.simulation.status_copy import StatusCopy
 from manage.status.activity import node_is_online
 
 
-def _attribute(name: str, value: str, backend: Backend, order: Order, tell: Tell) -> None:
+def _attribute(name: str, value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
     backend = WithoutStatus(backend)
     node_element(read_copy(backend), order.name)
     change_attribute(backend, order.name, name, value, "forever")
 
 
-def _online(backend: Backend, order: Order, tell: Tell) -> None:
+def _online(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     if not end_standby(backend, order.name):
         tell(f"{order.name} was not in standby")
 
 
-def _ask(request: Callable[[Client], object], backend: Backend, order: Order) -> None:
+def _send_request(request: Callable[[Client], object], backend: Backend, order: Order) -> None:
     node_element(read_copy(backend), order.name)
     try:
         request(backend.client())
@@ -39,22 +39,22 @@ def _ask(request: Callable[[Client], object], backend: Backend, order: Order) ->
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-def _fence(backend: Backend, order: Order, tell: Tell) -> None:
+def _fence(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     node_element(read_copy(backend), order.name)
     tell(fence_now(backend, order.name, lambda: wait_until_idle(backend, lambda told: tell(told.text))))
 
 
-def _confirm_off(backend: Backend, order: Order, tell: Tell) -> None:
-    _ask(lambda client: client.confirm_fenced(order.name), backend, order)
+def _confirm_off(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+    _send_request(lambda client: client.confirm_fenced(order.name), backend, order)
     tell(f"The cluster now treats {order.name} as powered off")
 
 
-def _switch_on(backend: Backend, order: Order, tell: Tell) -> None:
-    _ask(lambda client: client.fence(order.name, "on"), backend, order)
+def _switch_on(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+    _send_request(lambda client: client.fence(order.name, "on"), backend, order)
     tell(f"The fence device powered on {order.name}. The node will rejoin if its cluster services start at boot")
 
 
-def _rehearse_switching_on(trial: MemoryBackend, order: Order, tell: Tell) -> None:
+def _rehearse_switching_on(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
     copy = read_copy(trial)
     node_element(copy, order.name)
     if node_is_online(copy.cib, order.name):
@@ -62,56 +62,58 @@ def _rehearse_switching_on(trial: MemoryBackend, order: Order, tell: Tell) -> No
     tell("The fence device will power on the node. Resources may fail back to the node after it joins.")
 
 
-def _forget_fencing(backend: Backend, order: Order, tell: Tell) -> None:
-    _ask(lambda client: client.clean_fence_history(order.name), backend, order)
+def _clear_fencing_history(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+    _send_request(lambda client: client.clean_fence_history(order.name), backend, order)
 
 
-def _rehearse_fence(trial: MemoryBackend, order: Order, tell: Tell) -> None:
+def _rehearse_fence(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
     """Simulate fencing: mark an online node as lost, or a lost node as safely down."""
     copy = read_copy(trial)
     node_element(copy, order.name)
     if not node_is_online(copy.cib, order.name):
-        _put_down(trial, order.name)
+        _mark_offline(trial, order.name)
         return
     status = StatusCopy(trial.name, trial.read())
     status.lose(order.name)
     trial.put(Document.from_bytes(status.document))
 
 
-def _rehearse_off(trial: MemoryBackend, order: Order, tell: Tell) -> None:
+def _rehearse_off(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
     copy = read_copy(trial)
     node_element(copy, order.name)
     if node_is_online(copy.cib, order.name):
         raise ActionError(1, f"cannot confirm {order.name} as down: it is still online. Power it off and retry")
-    _put_down(trial, order.name)
+    _mark_offline(trial, order.name)
 
 
-def _put_down(trial: MemoryBackend, node: str) -> None:
+def _mark_offline(trial: MemoryBackend, node: str) -> None:
     status, asked = StatusCopy(trial.name, trial.read()), Injections()
     asked.nodes.append(NodeModified(OFFLINE, node))
     status.change(asked, "")
     trial.put(Document.from_bytes(status.document))
 
 
-def _rehearse_forgetting(trial: MemoryBackend, order: Order, tell: Tell) -> None:
+def _simulate_clear_history(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
     node_element(read_copy(trial), order.name)
 
 
 FENCING_ACTIONS = ("node.fence", "node.confirm-off", "node.switch-on")
 """The actions that need write access to the whole status of their node."""
 KINDS = {
-    "node.standby": OrderKind("Standby", "Put {} in standby", "crm node standby", partial(_attribute, "standby", "on")),
-    "node.online": OrderKind("End standby", "Take {} out of standby", "crm node online", _online),
-    "node.maintenance": OrderKind(
+    "node.standby": ActionDefinition(
+        "Standby", "Put {} in standby", "crm node standby", partial(_attribute, "standby", "on")
+    ),
+    "node.online": ActionDefinition("End standby", "Take {} out of standby", "crm node online", _online),
+    "node.maintenance": ActionDefinition(
         "Maintenance", "Put {} in maintenance mode", "crm node maintenance", partial(_attribute, "maintenance", "on")
     ),
-    "node.ready": OrderKind(
+    "node.ready": ActionDefinition(
         "End maintenance",
         "Take {} out of maintenance mode",
         "crm node ready",
         partial(_attribute, "maintenance", "off"),
     ),
-    "node.fence": OrderKind(
+    "node.fence": ActionDefinition(
         "Fence",
         "Fence {}",
         "crm node fence",
@@ -120,7 +122,7 @@ KINDS = {
         rehearsal=_rehearse_fence,
         damage="{} will be powered off or reset immediately. Its resources will not be stopped first.",
     ),
-    "node.confirm-off": OrderKind(
+    "node.confirm-off": ActionDefinition(
         "Confirm powered off",
         "Confirm that {} is powered off",
         "crm node clearstate",
@@ -131,7 +133,7 @@ KINDS = {
         "the same disks and corrupt data. An unreachable node may still be running. Check the machine "
         "or disconnect its power before you confirm.",
     ),
-    "node.switch-on": OrderKind(
+    "node.switch-on": ActionDefinition(
         "Power on",
         "Power on {}",
         "stonith_admin --unfence",
@@ -140,13 +142,13 @@ KINDS = {
         rehearsal=_rehearse_switching_on,
         leads_nowhere=True,
     ),
-    "node.forget-fencing": OrderKind(
+    "node.forget-fencing": ActionDefinition(
         "Clear fencing history",
         "Clear the fencing history of {}",
         "stonith_admin --cleanup -H",
-        _forget_fencing,
+        _clear_fencing_history,
         is_live=True,
-        rehearsal=_rehearse_forgetting,
+        rehearsal=_simulate_clear_history,
         leads_nowhere=True,
     ),
 }

@@ -12,9 +12,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.requests import Write
-from console.actions.audit_log import OrderGiver, Say, begun, ended, to_the_journal
-from console.actions.carrying_out import TAKING_BACK as TAKING_BACK  # re-exported
-from console.actions.carrying_out import carry_out
+from console.actions.audit_log import AuditLogger, Requester, end_record, start_record, to_the_journal
+from console.actions.carrying_out import UNDO_JOB as UNDO_JOB  # re-exported
+from console.actions.carrying_out import run_job
 from console.actions.confirmation import Confirmation, Signer, Version
 from console.actions.dry_run import MemoryBackend
 from console.actions.jobs import DONE as DONE
@@ -22,12 +22,12 @@ from console.actions.jobs import FAILED as FAILED
 from console.actions.jobs import WORKING as WORKING
 from console.actions.jobs import Job as Job
 from console.actions.jobs import Jobs
-from console.actions.kinds import Order, OrderKind, Tell, needs_cluster, rehearse
+from console.actions.kinds import ActionDefinition, Order, ProgressCallback, needs_cluster, simulate_action
 from console.actions.orders import kind_of
-from console.actions.preview import Preview, preview, unseen
-from console.picture import Picture
+from console.actions.preview import Preview, preview, unsimulated_preview
+from console.picture import Snapshot
 from ipc import exit_codes
-from manage.actions.taking_back import take_back
+from manage.actions.taking_back import revert_change
 from manage.backend import Backend
 from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
@@ -50,26 +50,26 @@ class Shown(Struct, frozen=True):
     why: str = ""
 
 
-class Rehearsed(Struct, frozen=True):
+class DryRunResult(Struct, frozen=True):
     """A preview, and the writes that the controller still has to check. The writes may contain secrets."""
 
     shown: Shown
     writes: tuple[Write, ...]
 
 
-class ConfirmedOrder(Struct, frozen=True):
+class ConfirmedAction(Struct, frozen=True):
     """A confirmed action that may start, because it interrupts only the resources shown in its preview."""
 
     agreement: Confirmation
     preview: Preview
 
 
-def version_of(picture: Picture) -> Version:
+def version_of(picture: Snapshot) -> Version:
     """Return the CIB version of a live cluster. Return UNKNOWN for a file, whose edits need not change the version."""
     return picture.reading.document.version if picture.reading.live is not None else UNKNOWN
 
 
-class OrderQueue:
+class ActionQueue:
     """Previews, confirms and runs the actions of one console.
 
     Methods that receive a snapshot must run in the page thread.
@@ -77,8 +77,8 @@ class OrderQueue:
 
     def __init__(
         self,
-        others: Mapping[str, Callable[[Order, str], OrderKind]] | None = None,
-        say: Say = to_the_journal,
+        others: Mapping[str, Callable[[Order, str], ActionDefinition]] | None = None,
+        say: AuditLogger = to_the_journal,
         memory: int | None = None,
     ) -> None:
         """Create the queue.
@@ -97,29 +97,29 @@ class OrderQueue:
         """Return a user's job. Raise Failure if it is unknown or has been dropped."""
         return self._jobs.job(name, user)
 
-    def kind(self, order: Order, user: str) -> OrderKind:
+    def kind(self, order: Order, user: str) -> ActionDefinition:
         """Return the definition of the requested action. Raise Failure if the request is invalid."""
         if order.action in self._others:
             return self._others[order.action](order, user)
-        if order.action != TAKING_BACK:
+        if order.action != UNDO_JOB:
             return kind_of(order)
         change = self._jobs.change(order.name, user)
 
-        def work(backend: Backend, order: Order, tell: Tell) -> None:
-            take_back(backend, change.before, change.after)
+        def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+            revert_change(backend, change.before, change.after)
 
-        return OrderKind("Undo", f"Undo: {self.job(order.name, user).title}", "", work)
+        return ActionDefinition("Undo", f"Undo: {self.job(order.name, user).title}", "", work)
 
-    def preview(self, picture: Picture, order: Order, user: str) -> Shown:
+    def preview(self, picture: Snapshot, order: Order, user: str) -> Shown:
         """Return the preview and confirmation token for an action. Raise Failure if it cannot run."""
-        return self.rehearsed(picture, order, user).shown
+        return self.dry_run(picture, order, user).shown
 
-    def rehearsed(self, picture: Picture, order: Order, user: str) -> Rehearsed:
+    def dry_run(self, picture: Snapshot, order: Order, user: str) -> DryRunResult:
         """Return the result of `preview` together with the writes that the action would send to the cluster."""
         writes: list[Write] = []
 
-        def record(trial: MemoryBackend, order: Order, tell: Tell) -> None:
-            rehearse(kind, trial, order, tell)
+        def record(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
+            simulate_action(kind, trial, order, tell)
             writes.extend(trial.writes)
 
         is_live = picture.reading.live is not None
@@ -137,14 +137,14 @@ class OrderQueue:
             note = f"The change will be written to {picture.reading.name}. No running cluster is affected."
             found = replace(found, notes=(*found.notes, note))
         shown = Shown(found, self._signer.sign(user, found, int(time.time()), version_of(picture)))
-        return Rehearsed(shown, tuple(writes) if is_live else ())
+        return DryRunResult(shown, tuple(writes) if is_live else ())
 
-    def unseen(self, order: Order, user: str) -> Shown:
+    def skip_preview(self, order: Order, user: str) -> Shown:
         """Return a confirmation token without simulating the action. Raise Failure if the request is invalid."""
-        found = unseen(order, self.kind(order, user))
+        found = unsimulated_preview(order, self.kind(order, user))
         return Shown(found, self._signer.sign(user, found, int(time.time())))
 
-    def agreement(self, expect: str, user: str) -> Confirmation:
+    def verify_token(self, expect: str, user: str) -> Confirmation:
         """Verify and decode the confirmation token `expect`. Raise Failure if it was not issued to this user."""
         agreement = self._signer.read(expect)
         if agreement is None or agreement.user != user:
@@ -153,22 +153,24 @@ class OrderQueue:
             )
         return agreement
 
-    def begun(self, agreement: Confirmation) -> Job | None:
+    def existing_job(self, agreement: Confirmation) -> Job | None:
         """Return the job that this confirmation has already started, if any."""
         return self.job(agreement.number, agreement.user) if agreement.number in self._jobs else None
 
-    def settled(self, agreement: Confirmation, version: Version) -> ConfirmedOrder | None:
+    def confirm_if_unchanged(self, agreement: Confirmation, version: Version) -> ConfirmedAction | None:
         """Return the confirmed action if it needs no new preview, otherwise None.
 
         An unexpired confirmation needs none if the CIB is still at `version` or if the user skipped the preview.
         """
         if agreement.until < time.time() or not (agreement.is_unseen or version == agreement.version != UNKNOWN):
             return None
-        found = unseen(agreement.order, self.kind(agreement.order, agreement.user))
+        found = unsimulated_preview(agreement.order, self.kind(agreement.order, agreement.user))
         found = replace(found, interrupts=agreement.interrupts, promised=agreement.promised)
-        return ConfirmedOrder(agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial))
+        return ConfirmedAction(
+            agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial)
+        )
 
-    def judged(self, agreement: Confirmation, shown: Shown) -> ConfirmedOrder | Shown:
+    def compare_with_preview(self, agreement: Confirmation, shown: Shown) -> ConfirmedAction | Shown:
         """Compare a confirmation with a new preview.
 
         Return the confirmed action, or the preview if the user must confirm again.
@@ -177,21 +179,21 @@ class OrderQueue:
         more = [each for each in shown.preview.interrupts if each not in agreement.interrupts]
         if more or late:
             return replace(shown, why="more" if more else "late")
-        return ConfirmedOrder(agreement, shown.preview)
+        return ConfirmedAction(agreement, shown.preview)
 
-    def agreed(self, picture: Picture, expect: str, user: str) -> ConfirmedOrder | Job | Shown:
+    def resolve_token(self, picture: Snapshot, expect: str, user: str) -> ConfirmedAction | Job | Shown:
         """Resolve a confirmation token to a confirmed action, its existing job, or a new preview to confirm.
 
         Raise Failure if the action cannot run.
         """
-        agreement = self.agreement(expect, user)
-        known = self.begun(agreement) or self.settled(agreement, version_of(picture))
-        return known or self.judged(agreement, self.preview(picture, agreement.order, user))
+        agreement = self.verify_token(expect, user)
+        known = self.existing_job(agreement) or self.confirm_if_unchanged(agreement, version_of(picture))
+        return known or self.compare_with_preview(agreement, self.preview(picture, agreement.order, user))
 
-    def begin(self, agreed: ConfirmedOrder, backend: Backend, asker: OrderGiver | None = None) -> Job:
+    def begin(self, agreed: ConfirmedAction, backend: Backend, asker: Requester | None = None) -> Job:
         """Start the job for a confirmed action, at most once. `asker` identifies the user in the audit log."""
         agreement, shown = agreed.agreement, agreed.preview
-        known = self.begun(agreement)
+        known = self.existing_job(agreement)
         if known is not None:
             if backend.live:
                 backend.client().close()
@@ -201,17 +203,17 @@ class OrderQueue:
         kind = self.kind(job.order, job.user)
         self._jobs.add(job)
         begun_job = replace(job)
-        self._threads.submit(self._carry_out, backend, job, kind, asker or OrderGiver(job.user))
+        self._threads.submit(self._carry_out, backend, job, kind, asker or Requester(job.user))
         return begun_job
 
-    def _carry_out(self, backend: Backend, job: Job, kind: OrderKind, asker: OrderGiver) -> None:
+    def _carry_out(self, backend: Backend, job: Job, kind: ActionDefinition, asker: Requester) -> None:
         """Run a job in a worker thread and write its audit records."""
         if backend.live:
-            self._say(begun(job, asker))
+            self._say(start_record(job, asker))
         try:
             with nullcontext() if backend.live else self._one:
-                carry_out(backend, job, kind, lambda change: self._jobs.keep(job, change))
+                run_job(backend, job, kind, lambda change: self._jobs.keep(job, change))
         finally:
             self._jobs.save()
             if backend.live:
-                self._say(ended(job, asker))
+                self._say(end_record(job, asker))

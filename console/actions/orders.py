@@ -5,9 +5,9 @@ from __future__ import annotations
 import shlex
 
 from console.actions import of_access, of_cluster, of_nodes, of_resources
+from console.actions.kinds import ActionDefinition as ActionDefinition  # re-exported
 from console.actions.kinds import Order as Order
-from console.actions.kinds import OrderKind as OrderKind  # re-exported
-from console.actions.kinds import Tell as Tell
+from console.actions.kinds import ProgressCallback as ProgressCallback
 from ipc import exit_codes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
@@ -20,7 +20,7 @@ _SAME = {("crm", "configure", "property", "maintenance-mode=false"): Order("clus
 """Alternative commands for an action."""
 
 
-def kind_of(order: Order) -> OrderKind:
+def kind_of(order: Order) -> ActionDefinition:
     """Return the definition of the requested action. Raise Failure if the request is invalid."""
     kind = KINDS.get(order.action)
     if kind is None:
@@ -36,7 +36,7 @@ def kind_of(order: Order) -> OrderKind:
     return kind
 
 
-def command_of(order: Order, kind: OrderKind) -> str:
+def command_of(order: Order, kind: ActionDefinition) -> str:
     """Return the equivalent shell command, or "" if there is no single command."""
     if not kind.command:
         return ""
@@ -44,7 +44,7 @@ def command_of(order: Order, kind: OrderKind) -> str:
     return shlex.join([*kind.command.split(), *given, *kind.last])
 
 
-def order_of(remedy: Remedy) -> Order | None:
+def action_for_remedy(remedy: Remedy) -> Order | None:
     """Return the console action that implements a remedy, or None if there is none."""
     words = (*remedy.action.split(), *remedy.arguments)
     if words in _SAME:
@@ -65,7 +65,7 @@ def order_of(remedy: Remedy) -> Order | None:
     return None
 
 
-def title_of(order: Order, kind: OrderKind) -> str:
+def title_of(order: Order, kind: ActionDefinition) -> str:
     """Return the display title of an action, including its targets."""
     title = kind.title.replace("{}", ", ".join(order.names))
     if order.action == "resource.ban" and order.node:
@@ -74,6 +74,6 @@ def title_of(order: Order, kind: OrderKind) -> str:
     return title + (f" {preposition} {order.node}" if order.node else "")
 
 
-def damage_of(order: Order, kind: OrderKind) -> str:
+def danger_warning(order: Order, kind: ActionDefinition) -> str:
     """Return the warning for a dangerous action, or "" for other actions."""
     return kind.damage.replace("{}", order.name)

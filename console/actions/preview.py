@@ -10,14 +10,14 @@ from msgspec.structs import replace
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import Order, OrderKind, rehearse
+from console.actions.kinds import ActionDefinition, Order, simulate_action
 from console.actions.of_nodes import FENCING_ACTIONS
-from console.actions.orders import command_of, damage_of, title_of
-from console.picture import Picture
+from console.actions.orders import command_of, danger_warning, title_of
+from console.picture import Snapshot
 from ipc import exit_codes
 from manage.comparison import differences
 from manage.configuration.commit import touched_names
-from manage.configuration.removed_while_running import fate_of, not_configured
+from manage.configuration.removed_while_running import not_configured, predict_removal
 from manage.configuration.sections import primitives
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
@@ -25,7 +25,7 @@ from manage.ground.failure import Failure
 from manage.simulation.plans import PlannedStep
 from manage.simulation.status_copy import StatusCopy
 from manage.simulation.unfenceable_nodes import out_of_reach
-from pengine.collector import paused_collector
+from pengine.collector import paused_gc
 
 NAMELESS = "cluster"
 """The confirmation text for a cluster that has no name."""
@@ -58,48 +58,48 @@ class Preview(Struct, frozen=True):
     """The resources that must be running afterwards for the job to succeed."""
 
 
-def unseen(order: Order, kind: OrderKind, cluster: str = "") -> Preview:
+def unsimulated_preview(order: Order, kind: ActionDefinition, cluster: str = "") -> Preview:
     """Return a preview with the title, command and warning, but no simulated effects."""
-    damage = damage_of(order, kind)
+    damage = danger_warning(order, kind)
     return Preview(
         order, title_of(order, kind), command_of(order, kind), (), (), (), (), (),
         damage, (order.name or cluster or NAMELESS) if damage else "", is_unseen=True,
     )  # fmt: skip
 
 
-def name_of_cluster(picture: Picture) -> str:
+def name_of_cluster(picture: Snapshot) -> str:
     """Return the `cluster-name` property, or "" if it is not set."""
     return cluster_options(picture.reading.document).values.get("cluster-name", "")
 
 
-def preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
+def preview(picture: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
     """Simulate an action and return its effects. Raise Failure or LanguageError if it cannot run."""
-    with paused_collector():
+    with paused_gc():
         return _preview(picture, order, kind)
 
 
-def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
+def _preview(picture: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
     reading, notes, trial = picture.reading, list[str](), MemoryBackend(picture.reading.document)
     if order.action in FENCING_ACTIONS and not picture.may_fence(order.name):
         text = f"your ACL does not allow fencing requests for {order.name}: they need write access to its status"
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
-    rehearse(kind, trial, order, notes.append)
+    simulate_action(kind, trial, order, notes.append)
     if order.action == "node.fence" and picture.is_whole and order.name in out_of_reach(reading.document):
         notes.append(f"No fence device is configured for {order.name}, so fencing is expected to fail.")
-    known = replace(unseen(order, kind, name_of_cluster(picture)), is_unseen=False)
+    known = replace(unsimulated_preview(order, kind, name_of_cluster(picture)), is_unseen=False)
     known = replace(known, is_partial=reading.part is not None)
     if order.action == "node.switch-on":
         notes += [f"{each.text[:1].upper()}{each.text[1:]}." for each in picture.findings if each.node == order.name]
     if kind.leads_nowhere:
         return replace(known, notes=tuple(notes))
-    again = _afterwards(picture, trial) if kind.ends_itself else []
+    again = _restart_steps(picture, trial) if kind.ends_itself else []
     if kind.ends_itself and not again:
         notes.append("The stopped resources will then be started again.")
     if order.action == "resource.move" and reading.live is not None:
         notes = ["The location constraint will be removed after the move, unless it is needed to prevent failback."]
     if order.action == "node.fence" and order.name == reading.name:
         notes.append(f"This console runs on {order.name}. Check the result in the console of another node.")
-    after = Picture(replace(reading, document=trial.document, state=None))
+    after = Snapshot(replace(reading, document=trial.document, state=None))
     # Stopping or moving a fence device's resource does not interrupt a service.
     devices = {device.id for device in fencing_devices(reading.document)}
     before, later = frozenset(picture.supposed_steps), frozenset(after.supposed_steps)
@@ -107,8 +107,8 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     interrupting = {step for step in new if step.interrupts and step.subject not in devices}
     changed = {step.subject for step in new}
     gone = [step for step in picture.supposed_steps if step not in later and step.subject not in changed]
-    if names := [] if known.damage or reading.live is None else _let_go(picture, after):
-        fate = fate_of(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
+    if names := [] if known.damage or reading.live is None else _removed_while_running(picture, after):
+        fate = predict_removal(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
         known = replace(known, damage=fate, confirm=names[0])
     return replace(
         known,
@@ -121,21 +121,23 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     )
 
 
-def _afterwards(picture: Picture, stopping: MemoryBackend) -> list[PlannedStep]:
+def _restart_steps(picture: Snapshot, stopping: MemoryBackend) -> list[PlannedStep]:
     """Return the steps of the start phase of a restart, which may place resources on other nodes."""
     if not picture.is_whole:
         return []
     stopped = StatusCopy(stopping.name, stopping.read())
-    stopped.carry_out()
-    document = Document.from_bytes(stopped.under(picture.copy.base))
-    return Picture(replace(picture.reading, document=document, state=None)).supposed_steps
+    stopped.run_transition()
+    document = Document.from_bytes(stopped.combined_with(picture.copy.base))
+    return Snapshot(replace(picture.reading, document=document, state=None)).supposed_steps
 
 
-def _let_go(now: Picture, then: Picture) -> list[str]:
+def _removed_while_running(now: Snapshot, then: Snapshot) -> list[str]:
     """Return the running resources that the action removes from the configuration."""
     left = frozenset(primitives(then.copy.root))
     gone = {name for name in primitives(now.copy.root) if name not in left}
-    running = {each.id for view in now.glance.resources for each in view.primitives() if each.nodes} if gone else set()
+    running = (
+        {each.id for view in now.brief_status.resources for each in view.primitives() if each.nodes} if gone else set()
+    )
     return sorted(gone & running)
 
 

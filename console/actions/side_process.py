@@ -17,7 +17,7 @@ from typing import Generic, NoReturn, TypeVar
 
 import msgspec
 
-from console.page_thread import Engine
+from console.page_thread import PageThread
 from ipc import exit_codes
 from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
@@ -39,10 +39,10 @@ class _Refusal(msgspec.Struct):
     details: tuple[str, ...]
 
 
-class Apart(Generic[Result]):
+class ForkedWorker(Generic[Result]):
     """Runs a limited number of computations concurrently in forked children. Each returns a value of type `kind`."""
 
-    def __init__(self, engine: Engine, kind: type[Result]) -> None:
+    def __init__(self, engine: PageThread, kind: type[Result]) -> None:
         self._engine, self._kind = engine, kind
         self._room = asyncio.Semaphore(AT_ONCE_MAX)
 
@@ -60,7 +60,7 @@ class Apart(Generic[Result]):
                 raise
             try:
                 async with asyncio.timeout(ELAPSED_S_MAX):
-                    data = await _all_of(pipe)
+                    data = await _read_to_end(pipe)
             except TimeoutError:
                 data = b""
             finally:
@@ -110,7 +110,7 @@ def _work(work: Callable[[], object], answering: int) -> NoReturn:
         os._exit(0)
 
 
-async def _all_of(pipe: int) -> bytes:
+async def _read_to_end(pipe: int) -> bytes:
     """Read a pipe until end of file."""
     loop, found, ended = asyncio.get_running_loop(), bytearray(), asyncio.Event()
 

@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Hashable
 from typing import Generic, TypeVar
 
-from console.actions.side_process import Apart
-from console.page_thread import Engine
+from console.actions.side_process import ForkedWorker
+from console.page_thread import PageThread
 
 Result = TypeVar("Result")
 OF_ONE_MAX = 2
@@ -19,11 +19,11 @@ Key = tuple[str, Hashable]
 """The user and the query that identify a computation."""
 
 
-class Asking(Generic[Result]):
+class BackgroundResults(Generic[Result]):
     """Tracks background computations by user and query. Each returns a value of type `kind`."""
 
-    def __init__(self, engine: Engine, kind: type[Result]) -> None:
-        self._apart = Apart(engine, kind)
+    def __init__(self, engine: PageThread, kind: type[Result]) -> None:
+        self._apart = ForkedWorker(engine, kind)
         self._asked: dict[Key, tuple[asyncio.Task[Result], float]] = {}
         """Each computation with its start time."""
 

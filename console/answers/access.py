@@ -7,18 +7,18 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
-from cib.access.lists import EXEMPT, Access, Subject, are_in_force, may_change_status
+from cib.access.lists import EXEMPT, Access, Subject, acls_apply, may_change_status
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
 from cib.requests import Request
 from console.actions.dry_run import MemoryBackend
-from console.picture import Picture
-from console.privileged.accounts import AccessRegister, ActiveLogin, Certificate, Person, TokenOf
+from console.picture import Snapshot
+from console.privileged.accounts import AccessRegister, ActiveLogin, Certificate, Person, TokenInfo
 from ipc import exit_codes
 from ipc.credentials import GROUP
-from manage.actions.access_roles import ALL, WORDS, role_of
+from manage.actions.access_roles import ALL, ROLE_DESCRIPTIONS, role_of
 from manage.actions.editing import edit, read_copy, set_property
 from manage.actions.nodes import change_attribute
 from manage.actions.parameters import set_meta_of
@@ -56,7 +56,7 @@ class TrialAs(MemoryBackend):
             raise BackendError(error.rc, error.text, error.details) from None
 
 
-def deeds(document: Document, subject: Subject) -> list[PermittedTask]:
+def permitted_tasks(document: Document, subject: Subject) -> list[PermittedTask]:
     """Return which tasks a user could perform with ACLs enabled. `document` must be the unfiltered CIB."""
     trial = MemoryBackend(document)
     set_property(trial, "enable-acl", "true")
@@ -135,7 +135,7 @@ class AccessScreen(Struct, frozen=True):
     """Whether all users are listed, rather than only the viewer."""
     users: list[ClusterUser]
     logins: list[ActiveLogin]
-    tokens: dict[str, list[TokenOf]]
+    tokens: dict[str, list[TokenInfo]]
     """The API tokens of each user."""
     certificate: Certificate | None
 
@@ -152,7 +152,7 @@ Groups = Mapping[str, tuple[str, ...]]
 """The group names of each user."""
 
 
-def named_by_lists(picture: Picture) -> list[str]:
+def acl_users(picture: Snapshot) -> list[str]:
     """Return the users who have an ACL."""
     section = picture.reading.document.section("acls")
     return [] if section is None else [target.get("id") or "" for target in section.iterchildren("acl_target")]
@@ -166,10 +166,10 @@ def members() -> list[str]:
         return []
 
 
-def who(picture: Picture, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
+def access_screen(picture: Snapshot, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
     """Build the Access page for the users whom the viewer may see. `groups` must cover all of them."""
     document = picture.reading.document
-    named = {person.name: _ways(person) for person in register.people}
+    named = {person.name: _authentication_methods(person) for person in register.people}
     if register.whole:
         for name in groups:
             ways = named.setdefault(name, [])
@@ -187,27 +187,27 @@ def who(picture: Picture, register: AccessRegister, asker: str, groups: Groups) 
     )
 
 
-def rights(picture: Picture, everybody: AccessScreen, name: str) -> UserRights:
+def rights(picture: Snapshot, everybody: AccessScreen, name: str) -> UserRights:
     """Return a user's permissions. Raise Failure if the user is unknown or hidden from the viewer."""
     user = next((each for each in everybody.users if each.name == name), None)
     if user is None:
         raise Failure(exit_codes.NO_SUCH, f"user '{name}' does not exist or is not visible to you")
     subject = Subject(name, user.groups)
-    return UserRights(user, [] if user.role == UNKNOWN else deeds(picture.reading.document, subject))
+    return UserRights(user, [] if user.role == UNKNOWN else permitted_tasks(picture.reading.document, subject))
 
 
 def _user(document: Document, subject: Subject, ways: list[str]) -> ClusterUser:
     name = subject.user
     if name in EXEMPT:
         return ClusterUser(name, ways, ALL, _NOT_LISTED, lists_hold=False, groups=subject.groups)
-    holds = are_in_force(document, subject)
+    holds = acls_apply(document, subject)
     if holds and document.section("acls") is None:
         return ClusterUser(name, ways, UNKNOWN, _MAY_NOT_KNOW, lists_hold=True, groups=subject.groups)
     role = role_of(document, subject)
-    return ClusterUser(name, ways, role, WORDS[role], holds, subject.groups)
+    return ClusterUser(name, ways, role, ROLE_DESCRIPTIONS[role], holds, subject.groups)
 
 
-def _ways(person: Person) -> list[str]:
+def _authentication_methods(person: Person) -> list[str]:
     """Return the authentication methods of a remote user."""
     ways = ["password"] if person.password else []
     for count, what in ((person.certificates, "certificate"), (len(person.tokens), "token")):

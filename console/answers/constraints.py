@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.tree.xml import Element
-from console.picture import Picture
+from console.picture import Snapshot
 from manage.actions.move_constraints import leftovers
 from manage.configuration.references import constraints_of
 from manage.configuration.sections import kind_of
@@ -36,7 +36,7 @@ class Constraints(Struct, frozen=True):
     total: int
 
 
-def constraints(picture: Picture, text: str = "") -> Constraints:
+def constraints(picture: Snapshot, text: str = "") -> Constraints:
     """Return the constraints whose ID, type, node or resources contain `text`. Raises Failure."""
     copy = picture.copy
     fitting = [

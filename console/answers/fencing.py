@@ -12,9 +12,9 @@ from console.actions.kinds import Order
 from console.answers.buttons import Choice, choices
 from console.answers.findings import Trouble, problems_of
 from console.answers.resources import Row, failures_by_resource, row_of
-from console.picture import Picture
+from console.picture import Snapshot
 from crmd.recorded.fencing_link import devices_of
-from manage.configuration.fencing_check import fencing_ways
+from manage.configuration.fencing_check import fencing_device_sets
 from manage.status.model import ClusterStatus, FencingView, NodeView, ResourceView
 from stonith.device import Device, is_same_node
 from stonith.events import DevicesChanged
@@ -114,9 +114,9 @@ def _counted(attempts: Iterable[Attempt]) -> list[tuple[Attempt, int]]:
     return [(group[0], len(group)) for group in groups]
 
 
-def fencing(picture: Picture) -> Fencing:
+def fencing(picture: Snapshot) -> Fencing:
     """Build the content of the Fencing page. Raises Failure."""
-    status, document = picture.glance, picture.reading.document
+    status, document = picture.brief_status, picture.reading.document
     configured = devices_of(document, concurrent=True)
     known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
     reaches = [_reach(node, configured) for node in status.nodes if node.kind != "guest"]
@@ -142,8 +142,8 @@ def fencing(picture: Picture) -> Fencing:
     )
 
 
-def _lost(picture: Picture, node: NodeView, reached_by: tuple[str, ...]) -> Lost:
-    status = picture.glance
+def _lost(picture: Snapshot, node: NodeView, reached_by: tuple[str, ...]) -> Lost:
+    status = picture.brief_status
     orders = [Order("node.fence", node.name)]
     if not node.online:
         orders.insert(0, Order("node.confirm-off", node.name))
@@ -159,7 +159,7 @@ def _lost(picture: Picture, node: NodeView, reached_by: tuple[str, ...]) -> Lost
     )
 
 
-def _waiting(picture: Picture, node: str) -> Iterator[str]:
+def _waiting(picture: Snapshot, node: str) -> Iterator[str]:
     """Yield the failovers that are waiting for a node to be fenced."""
     for change in picture.summary.resources:
         if change.origin == node and change.destination not in (None, node):
@@ -192,4 +192,4 @@ def _reach(node: NodeView, configured: DevicesChanged) -> Reach:
         mine = levels_for(node.name, configured.levels)
     except UnreadableLevel as error:
         return Reach(node.name, node.state, (), has_levels=True, trouble=str(error))
-    return Reach(node.name, node.state, fencing_ways(configured, node.name), has_levels=mine is not None)
+    return Reach(node.name, node.state, fencing_device_sets(configured, node.name), has_levels=mine is not None)

@@ -6,16 +6,16 @@ from functools import lru_cache
 
 from msgspec import Struct
 
-from console.answers.remedies import Way, way
+from console.answers.remedies import Way, remedy_view
 from console.answers.wording import begun
-from console.picture import Picture
+from console.picture import Snapshot
 from manage.status.checks import CheckResult, check_results
 from manage.status.finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Fact, Finding
 from manage.status.model import ClusterStatus
 from manage.status.not_running import listed
 from manage.status.service_findings import names_of
 
-ALL_WELL = "Cluster is healthy"
+HEALTHY = "Cluster is healthy"
 INCOMPLETE = "No problem was found, but some checks were not run"
 OFF, BUSY = "off", "busy"
 """Additional display levels: OFF for stopped on request or unknown, and BUSY for changing."""
@@ -65,9 +65,9 @@ class Health(Struct, frozen=True):
 
 
 @lru_cache(maxsize=1)  # Every page header needs the result.
-def health(picture: Picture) -> Health:
+def health(picture: Snapshot) -> Health:
     """Return the health summary and findings of the cluster. Raises Failure."""
-    status = picture.glance
+    status = picture.brief_status
     names = {each.id for view in status.resources for each in (view, *view.primitives())}
     names |= {each.name for each in status.services} | {each.name for each in status.nodes}
     waiting = {name for each in status.services if each.awaited for name in names_of(each)}
@@ -82,10 +82,10 @@ def health(picture: Picture) -> Health:
     )
 
 
-def _without_problems(troubles: list[Trouble], picture: Picture) -> str:
+def _without_problems(troubles: list[Trouble], picture: Snapshot) -> str:
     if not picture.is_whole:
         return "No problems are visible to you" if picture.reading.part is not None else "All services are running"
-    return INCOMPLETE if any(each.level == UNSEEN for each in troubles) else ALL_WELL
+    return INCOMPLETE if any(each.level == UNSEEN for each in troubles) else HEALTHY
 
 
 def _tone(troubles: list[Trouble], status: ClusterStatus) -> str:
@@ -118,16 +118,16 @@ def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
     return ""
 
 
-def _trouble(picture: Picture, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
+def _trouble(picture: Snapshot, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
     """Convert a finding for display.
 
     `names` holds all resource and node names, and `waiting` those that are blocked by fencing.
     """
-    ways = [way(picture, finding.remedy)] if finding.remedy is not None else []
+    ways = [remedy_view(picture, finding.remedy)] if finding.remedy is not None else []
     ways = [each for each in ways if each.resource not in finding.resources]  # These already have links.
     if not ways and finding.level == WRONG and finding.resources and not finding.is_mending:
-        ways = [way(picture, each) for each in picture.ways_out(finding.resources[0])[:_WAYS_MAX]]
-    failed = [one.last_change or 0 for one in picture.glance.failures if one.resource in finding.resources[:1]]
+        ways = [remedy_view(picture, each) for each in picture.remedies(finding.resources[0])[:_WAYS_MAX]]
+    failed = [one.last_change or 0 for one in picture.brief_status.failures if one.resource in finding.resources[:1]]
     is_about_state = finding.check in ("nodes", "resources", "failures")
     return Trouble(
         level=finding.level,
@@ -147,6 +147,6 @@ def _trouble(picture: Picture, finding: Finding, names: set[str], waiting: set[s
     )
 
 
-def problems_of(picture: Picture, check: str) -> list[Trouble]:
+def problems_of(picture: Snapshot, check: str) -> list[Trouble]:
     """Return the findings of one check that did not pass. Raises Failure."""
     return [each for each in health(picture).findings if each.check == check and each.level != WELL]

@@ -5,14 +5,14 @@ from __future__ import annotations
 from msgspec import Struct
 
 from console.answers.findings import OFF
-from console.picture import Picture
+from console.picture import Snapshot
 from crmd.incidents.records import Incident
-from manage.history.incidents import Availability, Incidents, availability, bounds_in_words, story
+from manage.history.incidents import Availability, Incidents, availability, describe_incident, format_bounds
 from manage.history.transition_words import listed
 from manage.status.finding import RISK, WRONG
 from pengine.causes.occurrence import Occurrence
 
-TOLD_MAX = 200
+INCIDENTS_MAX = 200
 
 
 class Away(Struct, frozen=True):
@@ -89,20 +89,24 @@ class Record(Struct, frozen=True):
     """The nodes that could not be queried, each with the reason."""
 
 
-def last_incidents(picture: Picture) -> list[IncidentView]:
+def last_incidents(picture: Snapshot) -> list[IncidentView]:
     """Return the most recent incidents, newest first."""
-    return [told(each, picture.at * 1000) for each in picture.contact.incidents] if picture.contact is not None else []
+    return (
+        [incident_view(each, picture.at * 1000) for each in picture.contact.incidents]
+        if picture.contact is not None
+        else []
+    )
 
 
 def record(found: Incidents, text: str = "") -> Record:
     """Return the incidents and availability figures that contain the search string `text`."""
-    every = [told(each, found.until) for each in reversed(found.incidents)]
+    every = [incident_view(each, found.until) for each in reversed(found.incidents)]
     fitting = [each for each in every if text.lower() in each.text.lower()]
     figures = [each for each in availability(found, ()) if text.lower() in each.service.lower()]
-    return Record(found.since / 1000, found.until / 1000, fitting[:TOLD_MAX], len(fitting), figures, found.missing)
+    return Record(found.since / 1000, found.until / 1000, fitting[:INCIDENTS_MAX], len(fitting), figures, found.missing)
 
 
-def told(incident: Incident, now_ms: int) -> IncidentView:
+def incident_view(incident: Incident, now_ms: int) -> IncidentView:
     """Convert an incident for display. Ongoing downtime is counted up to `now_ms`."""
     level = OFF if incident.is_planned else RISK if incident.ended else WRONG
     return IncidentView(
@@ -111,12 +115,12 @@ def told(incident: Incident, now_ms: int) -> IncidentView:
         incident.ended / 1000 or None,
         level,
         incident.cause,
-        story(incident, now_ms),
+        describe_incident(incident, now_ms),
         [(step.at / 1000, step.text, step.times) for step in incident.steps],
         [
             Away(
                 each.service,
-                bounds_in_words(*each.bounds(0, now_ms)),
+                format_bounds(*each.bounds(0, now_ms)),
                 each.nodes,
                 bool(each.back_at),
                 each.back_at / 1000 or None,

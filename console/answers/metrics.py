@@ -16,8 +16,8 @@ import msgspec
 from cib.document import Document
 from cib.tree.locations import node_locations
 from cib.values.scalars import INFINITY, score_or
-from console.document_source import Contact
-from console.picture import Picture
+from console.document_source import ConnectionStatus
+from console.picture import Snapshot
 from crmd.messages import Disks
 from heartbeat.messages import Status
 from host.health.links import rings, votes_needed
@@ -32,7 +32,7 @@ _KINDS = {"cluster": "member"}
 """The node types that have a different name in Pacemaker."""
 
 
-def metrics(picture: Picture, disks: Disks | None = None) -> str:
+def metrics(picture: Snapshot, disks: Disks | None = None) -> str:
     """Render all metrics. Raises Failure."""
     status, document = picture.status, picture.reading.document
     contact, drbd = picture.contact, _drbd_resources(disks)
@@ -46,7 +46,7 @@ def metrics(picture: Picture, disks: Disks | None = None) -> str:
         *_family("pacemaker_location_constraints", "Scores of location constraints", _locations(document)),
         *_family("pacemaker_node_attributes", "Attributes of the nodes", _attributes(status)),
         *_family("scrape_success", "Whether the collector succeeded", _answering(contact, disks, drbd)),
-        *_services(picture.glance),
+        *_services(picture.brief_status),
         *_health(picture),
     ]
     if contact is not None and contact.messaging is not None and not contact.is_lost:
@@ -146,7 +146,9 @@ def _resource(resource: ResourceView, within: dict[str, str]) -> Iterator[Sample
             yield {**labels, "status": state}, str(int(holds))
 
 
-def _answering(contact: Contact | None, disks: Disks | None, drbd: list[_Replicated] | None) -> Iterator[Sample]:
+def _answering(
+    contact: ConnectionStatus | None, disks: Disks | None, drbd: list[_Replicated] | None
+) -> Iterator[Sample]:
     is_lost = contact is not None and contact.is_lost
     yield {"collector": "pacemaker"}, str(int(not is_lost))
     if contact is not None:
@@ -199,7 +201,7 @@ def _services(status: ClusterStatus) -> Iterator[str]:
     yield from _family("state", text, (({"part": part}, number) for part, number in parts), prefix="pacekeeper_")
 
 
-def _health(picture: Picture) -> Iterator[str]:
+def _health(picture: Snapshot) -> Iterator[str]:
     findings = [] if picture.contact is not None and picture.contact.is_lost else picture.findings
     checks = check_results(findings)
     results = (

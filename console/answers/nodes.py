@@ -7,10 +7,10 @@ from msgspec import Struct
 from console.answers.buttons import Choice, choices, for_node
 from console.answers.findings import BUSY, OFF, Trouble, health
 from console.answers.resources import Row, failures_by_resource, row_of
-from console.picture import Picture
+from console.picture import Snapshot
 from crmd.recorded.fencing_link import devices_of
 from ipc import exit_codes
-from manage.configuration.fencing_check import fencing_ways
+from manage.configuration.fencing_check import fencing_device_sets
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.language.secret_values import shown
@@ -76,12 +76,12 @@ class NodeDetails(Struct, frozen=True):
     utilization: list[Capacity] = []
 
 
-def nodes(picture: Picture) -> list[Node]:
+def nodes(picture: Snapshot) -> list[Node]:
     """Return all nodes in configuration order. Raises Failure."""
-    return [_node(picture.glance, view) for view in picture.glance.nodes]
+    return [_node(picture.brief_status, view) for view in picture.brief_status.nodes]
 
 
-def node_details(picture: Picture, name: str) -> NodeDetails:
+def node_details(picture: Snapshot, name: str) -> NodeDetails:
     """Return the details of a node. Raise Failure if it does not exist."""
     status = picture.listing
     view = next((each for each in status.nodes if each.name == name), None)
@@ -89,7 +89,7 @@ def node_details(picture: Picture, name: str) -> NodeDetails:
         near = did_you_mean(name, [each.name for each in status.nodes])
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
     counts = failures_by_resource(status)
-    ways = fencing_ways(devices_of(picture.reading.document, concurrent=True), name)
+    ways = fencing_device_sets(devices_of(picture.reading.document, concurrent=True), name)
     fenced_by = list(dict.fromkeys(device for way in ways for device in way))
     return NodeDetails(
         _node(status, view),
@@ -104,7 +104,7 @@ def node_details(picture: Picture, name: str) -> NodeDetails:
     )
 
 
-def _daemons(picture: Picture, view: NodeView) -> list[tuple[str, str]]:
+def _daemons(picture: Snapshot, view: NodeView) -> list[tuple[str, str]]:
     contact = picture.contact
     if contact is not None and contact.node == view.name and contact.messaging is not None and not contact.is_lost:
         return [("heartbeat", contact.messaging.state), *contact.messaging.processes]

@@ -8,8 +8,8 @@ from cib.configuration import cluster_options
 from console.answers.buttons import Choice, choices, for_cluster
 from console.answers.findings import health
 from console.answers.permitted_orders import why_not_configured
-from console.picture import Picture
-from manage.status.current_work import sentences
+from console.picture import Snapshot
+from manage.status.current_work import describe_pending
 from manage.status.finding import WRONG
 from manage.status.model import UNKNOWN
 
@@ -53,9 +53,9 @@ class Overview(Struct, frozen=True):
     """The reason why the viewer cannot apply drafts, if any."""
 
 
-def overview(picture: Picture) -> Overview:
+def overview(picture: Snapshot) -> Overview:
     """Return the cluster summary. Raises Failure."""
-    status = picture.glance
+    status = picture.brief_status
     found = health(picture)
     name = cluster_options(picture.reading.document).values.get("cluster-name", "")
     dc = status.summary.coordinator
@@ -75,7 +75,7 @@ def overview(picture: Picture) -> Overview:
         quorate=dc.quorate,
         coordinator=dc.name,
         version="" if dc.version == UNKNOWN else dc.version,
-        working=sentences(status, picture.at),
+        working=describe_pending(status, picture.at),
         writable=not picture.read_only,
         read_only=picture.read_only,
         choices=choices(picture, for_cluster(picture)),

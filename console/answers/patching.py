@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from console.picture import Picture
+from console.picture import Snapshot
 from ipc import exit_codes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
@@ -28,9 +28,9 @@ class Patching(Struct, frozen=True):
     """The resources running on the node."""
 
 
-def patching(picture: Picture, name: str) -> Patching:
+def patching(picture: Snapshot, name: str) -> Patching:
     """Return the patching progress of a node. Raise Failure if it does not exist."""
-    nodes = [node for node in picture.glance.nodes if node.kind == "cluster"]
+    nodes = [node for node in picture.brief_status.nodes if node.kind == "cluster"]
     view = next((each for each in nodes if each.name == name), None)
     if view is None:
         near = did_you_mean(name, [each.name for each in nodes])

@@ -6,7 +6,7 @@ from cib.access.lists import Subject, may_change_status
 from cib.access.own_rights import CONSTRAINTS, OPTIONS, STATUS
 from console.actions.kinds import Order
 from console.actions.of_nodes import FENCING_ACTIONS
-from console.picture import Picture
+from console.picture import Snapshot
 
 OPERATING = frozenset(
     {
@@ -24,7 +24,7 @@ _WRITTEN = {
 """The CIB section that each action writes. Other actions write to their target object."""
 
 
-class AclSnapshot(Picture):
+class AclSnapshot(Snapshot):
     """A snapshot as presented to a user to whom ACLs apply."""
 
     # A slot keeps the user out of `__dict__`, which is shared with the original snapshot.
@@ -38,13 +38,13 @@ class AclSnapshot(Picture):
         return super().may_fence(node)
 
 
-class Operated(AclSnapshot):
+class OperatorSnapshot(AclSnapshot):
     """A snapshot as presented to a user with the `operate` role."""
 
 
-def offers(picture: Picture, order: Order) -> bool:
+def offers(picture: Snapshot, order: Order) -> bool:
     """Return whether the viewer's ACL allows an action, as far as is known without attempting it."""
-    if isinstance(picture, Operated):
+    if isinstance(picture, OperatorSnapshot):
         return order.action in OPERATING
     if order.action in FENCING_ACTIONS:
         return picture.may_fence(order.name)
@@ -55,7 +55,7 @@ def offers(picture: Picture, order: Order) -> bool:
     return set(part.writes).issuperset([place] if place else order.names)
 
 
-def why_not_configured(picture: Picture) -> str:
+def why_not_configured(picture: Snapshot) -> str:
     """Return the reason why the viewer cannot apply drafts, or "" if none is known."""
-    is_operated = isinstance(picture, Operated)
+    is_operated = isinstance(picture, OperatorSnapshot)
     return picture.read_only or ("your operator role does not allow configuration changes" * is_operated)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from console.actions.orders import KINDS, Order, order_of, title_of
+from console.actions.orders import KINDS, Order, action_for_remedy, title_of
 from console.answers.buttons import is_possible
 from console.answers.wording import begun
-from console.picture import Picture
+from console.picture import Snapshot
 from manage.ground.remedy import Remedy
 
 _EXPLAINING = ("crm explain", "crm_simulate --explain", "crm resource failures")
@@ -33,11 +33,11 @@ class Way(Struct, frozen=True):
     """How following the advice can damage data or interrupt a service."""
 
 
-def way(picture: Picture, remedy: Remedy) -> Way:
+def remedy_view(picture: Snapshot, remedy: Remedy) -> Way:
     """Convert a remedy for display, with an action if the viewer can run it from the console."""
     if remedy.action in _EXPLAINING and remedy.arguments:
         return Way(resource=remedy.arguments[0])
-    order = None if remedy.on else order_of(remedy)
+    order = None if remedy.on else action_for_remedy(remedy)
     if order is not None and not is_possible(picture, order):
         order = None
     instruction, place = remedy.instruction or remedy.text, f"on {remedy.on}" if remedy.on else ""

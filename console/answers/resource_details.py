@@ -9,16 +9,16 @@ from cib.values.attribute_names import base_name
 from cib.values.scalars import format_score
 from console.answers.buttons import Choice, choices, for_resource
 from console.answers.last_operations import Event, events
-from console.answers.remedies import Way, way
+from console.answers.remedies import Way, remedy_view
 from console.answers.resources import Row, failures_by_resource, row_of
-from console.picture import Picture
+from console.picture import Snapshot
 from ipc import exit_codes
 from manage.configuration.references import constraints_of, refers_to
 from manage.configuration.sections import RESOURCES
 from manage.configuration.show import text_of
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
-from manage.simulation.explanation import text_lines, ways_out
+from manage.simulation.explanation import remedies_for, text_lines
 from manage.simulation.explanation_words import cause, contribution
 from manage.status.locating import find_views
 from manage.status.model import ResourceView
@@ -77,7 +77,7 @@ class ResourceDetails(Struct, frozen=True):
     error_output: list[ErrorOutput] = []
 
 
-def resource_details(picture: Picture, name: str) -> ResourceDetails:
+def resource_details(picture: Snapshot, name: str) -> ResourceDetails:
     """Return the details of a resource or instance. Raise Failure if it does not exist."""
     status = picture.listing
     found = find_views(status.resources, name)
@@ -87,9 +87,9 @@ def resource_details(picture: Picture, name: str) -> ResourceDetails:
     view, counts = found[0], failures_by_resource(status)
     explanation = picture.explanation(view.full_id if len(found) == 1 else name)
     primitives = {each.id for each in view.primitives()}
-    ways = [way(picture, each) for part in explanation.parts for each in ways_out(part)]
+    ways = [remedy_view(picture, each) for part in explanation.parts for each in remedies_for(part)]
     if view.running_on():
-        ways += [way(picture, count.remedy) for one in sorted(primitives) for count in counts.get(one, [])]
+        ways += [remedy_view(picture, count.remedy) for one in sorted(primitives) for count in counts.get(one, [])]
     done = picture.operations_of(primitives)
     if not picture.is_whole:
         ways = []
@@ -118,7 +118,7 @@ def _names(view: ResourceView) -> list[str]:
     return [view.id, *(name for child in view.children for name in _names(child))]
 
 
-def _configured(picture: Picture, name: str) -> list[Element]:
+def _configured(picture: Snapshot, name: str) -> list[Element]:
     """Return the XML element of a resource, followed by its enclosing group and clone."""
     element = picture.copy.find(name)
     found = []

@@ -16,7 +16,7 @@ from msgspec import Struct, field
 from cib.tree.xml import Element
 from cib.values.scalars import is_false, score_or
 from console.answers.resources import Row, rows
-from console.picture import Picture
+from console.picture import Snapshot
 from manage.configuration.references import constraints_of, references_of
 from manage.configuration.sections import kind_of
 from manage.configuration.show import text_of
@@ -67,7 +67,7 @@ class ResourceGraph(Struct, frozen=True):
     omitted: int
 
 
-def resource_graph(snapshot: Picture, text: str = "") -> ResourceGraph:
+def resource_graph(snapshot: Snapshot, text: str = "") -> ResourceGraph:
     """Return the components in which a name contains `text`, each explored outwards from the match."""
     boxes, edges = _read_graph(snapshot)
     neighbours: dict[str, list[str]] = defaultdict(list)
@@ -102,7 +102,7 @@ def _breadth_first(start: str, neighbours: Mapping[str, list[str]], visited: set
 
 
 def _component(
-    snapshot: Picture, boxes: list[GraphBox], edges: list[GraphEdge], *, is_truncated: bool
+    snapshot: Snapshot, boxes: list[GraphBox], edges: list[GraphEdge], *, is_truncated: bool
 ) -> GraphComponent:
     constraints = list(dict.fromkeys(each for box in boxes for each in box.constraints))
     return GraphComponent(
@@ -127,7 +127,7 @@ def _in_start_order(boxes: list[GraphBox], edges: list[GraphEdge]) -> list[Graph
     return sorted(boxes, key=lambda box: ordered.index(box.top))
 
 
-def _read_graph(snapshot: Picture) -> tuple[dict[str, GraphBox], list[GraphEdge]]:
+def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge]]:
     boxes, edges, top = dict[str, GraphBox](), list[GraphEdge](), ""
     for row in rows(snapshot.listing):
         top = top if row.depth else row.id

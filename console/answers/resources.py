@@ -9,9 +9,9 @@ from msgspec import Struct
 
 from cib.values.scalars import format_score
 from console.answers.buttons import Choice as Button
-from console.answers.buttons import at_a_glance
+from console.answers.buttons import row_buttons
 from console.answers.findings import BUSY, OFF
-from console.picture import Picture
+from console.picture import Snapshot
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.status.failures import FailureCount, failure_counts
@@ -80,13 +80,13 @@ class ResourceFilter(Struct, frozen=True):
     """The sort key: name, state or node. Empty selects configuration order."""
 
 
-def chosen(picture: Picture, choice: ResourceFilter) -> Chosen:
+def filter_resources(picture: Snapshot, choice: ResourceFilter) -> Chosen:
     """Return one page of the resources that match a filter. Raises Failure."""
     members = picture.listing.tags.get(choice.tag, ())
     alike = [
         row
         for row in _sorted(rows(picture.listing), choice.sort)
-        if _fits(row, choice) and (not choice.tag or row.id in members)
+        if _matches(row, choice) and (not choice.tag or row.id in members)
     ]
     levels = Counter(row.level for row in alike)
     fitting = [row for row in alike if choice.state in ("", row.level) or (choice.state == "failed" and row.failures)]
@@ -123,7 +123,7 @@ class Listed(Struct, frozen=True):
     """The members of a collapsed group, which have no rows of their own."""
 
 
-def listed_rows(picture: Picture, shown: list[Row], *, folds: bool) -> list[Listed]:
+def listed_rows(picture: Snapshot, shown: list[Row], *, folds: bool) -> list[Listed]:
     """Add buttons to rows. With `folds`, collapse each healthy or disabled group into one row."""
     views = {view.full_id: view for view in picture.listing.resources}
     found: list[Listed] = []
@@ -136,11 +136,11 @@ def listed_rows(picture: Picture, shown: list[Row], *, folds: bool) -> list[List
         is_quiet = row.level in (WELL, OFF) and all(
             (each.level, each.nodes, each.notes) == (row.level, row.nodes, ()) for each in members
         )
-        found.append(Listed(row, at_a_glance(picture, view) if view is not None else [], members if is_quiet else []))
+        found.append(Listed(row, row_buttons(picture, view) if view is not None else [], members if is_quiet else []))
     return found
 
 
-def _fits(row: Row, choice: ResourceFilter) -> bool:
+def _matches(row: Row, choice: ResourceFilter) -> bool:
     if choice.text and choice.text.lower() not in f"{row.id} {row.agent}".lower():
         return False
     return not choice.node or choice.node in row.nodes

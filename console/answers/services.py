@@ -6,16 +6,16 @@ from collections import Counter
 
 from msgspec import Struct
 
-from console.answers.buttons import Choice, at_a_glance
+from console.answers.buttons import Choice, row_buttons
 from console.answers.findings import BUSY, OFF
-from console.picture import Picture
+from console.picture import Snapshot
 from manage.status.finding import RISK, WELL, WRONG
 from pengine.explain.service_values import Service, State
 
 CHIPS_MAX = 30
-WITH_ALL_DEEDS_MAX = 8
+WITH_ALL_ACTIONS_MAX = 8
 """The number of badges up to which all actions are shown. Beyond it, each badge offers only Move."""
-_LOOKS: dict[State, tuple[str, str]] = {
+_APPEARANCE: dict[State, tuple[str, str]] = {
     "down": (WRONG, "down"),
     "waits": (WRONG, "waiting"),
     "changing": (BUSY, "changing"),
@@ -49,23 +49,27 @@ class Chips(Struct, frozen=True):
     """The level, label and count for each state of the remaining services."""
 
 
-def chips(picture: Picture) -> Chips:
+def chips(picture: Snapshot) -> Chips:
     """Return a badge for each service.
 
     Above CHIPS_MAX services, only unhealthy ones get a badge, most severe first. Raises Failure.
     """
-    every = shown = picture.glance.services
+    every = shown = picture.brief_status.services
     if len(every) > CHIPS_MAX:
         notable = (each for each in every if each.state not in ("runs", "off"))
-        shown = sorted(notable, key=lambda each: list(_LOOKS).index(each.state))[:CHIPS_MAX]
+        shown = sorted(notable, key=lambda each: list(_APPEARANCE).index(each.state))[:CHIPS_MAX]
     others = Counter(each.state for each in every) - Counter(each.state for each in shown)
-    views = {view.id: view for view in picture.glance.resources}
+    views = {view.id: view for view in picture.brief_status.resources}
 
     def chip(service: Service) -> Chip:
         nodes, view = service.nodes or service.targets, views.get(service.name)
         is_settled = service.is_served or service.state == "off"
-        offered = at_a_glance(picture, view) if view is not None and is_settled else []
-        deeds = [each for each in offered if len(shown) <= WITH_ALL_DEEDS_MAX or each.order.action == "resource.move"]
-        return Chip(service.name, *_LOOKS[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds)
+        offered = row_buttons(picture, view) if view is not None and is_settled else []
+        deeds = [each for each in offered if len(shown) <= WITH_ALL_ACTIONS_MAX or each.order.action == "resource.move"]
+        return Chip(
+            service.name, *_APPEARANCE[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds
+        )
 
-    return Chips([chip(each) for each in shown], [(*_LOOKS[state], others[state]) for state in _LOOKS if others[state]])
+    return Chips(
+        [chip(each) for each in shown], [(*_APPEARANCE[state], others[state]) for state in _APPEARANCE if others[state]]
+    )

@@ -45,7 +45,7 @@ class KnownAgents:
         """Metadata from the cluster by agent name. An empty value means that the lookup failed."""
         self.since = time.monotonic()
 
-    async def know(self, agents: Iterable[AgentSpec], connect: Connect | None) -> None:
+    async def preload(self, agents: Iterable[AgentSpec], connect: Connect | None) -> None:
         """Load the metadata of these agents into the cache.
 
         If local loading fails, query the cluster through `connect`.
@@ -59,11 +59,11 @@ class KnownAgents:
             name = agent_text(agent.standard, agent.provider, agent.type)
             if found is None and connect is not None and name not in self._told and len(self._told) < ASKED_MAX:
                 try:
-                    self._told[name] = await asyncio.to_thread(_ask, await connect(), name)
+                    self._told[name] = await asyncio.to_thread(_fetch_metadata, await connect(), name)
                 except Failure:
                     self._told[name] = b""
 
-    def of(self, agent: AgentSpec) -> AgentMetadata | None:
+    def lookup(self, agent: AgentSpec) -> AgentMetadata | None:
         """Return the metadata of a previously loaded agent, or None if it is unavailable."""
         found = read_metadata(agent.standard, agent.provider, agent.type)
         if found is not None:
@@ -80,7 +80,7 @@ class KnownAgents:
         return self._told[agent]
 
 
-def _ask(backend: Backend, name: str) -> bytes:
+def _fetch_metadata(backend: Backend, name: str) -> bytes:
     """Fetch an agent's metadata from the cluster. Raises Failure."""
     if not backend.live:
         raise Failure(exit_codes.NO_SUCH, f"there is no agent '{name}' on this machine")

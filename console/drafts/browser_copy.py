@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from cib.tree.xml import Element, children, descendants
-from console.drafts.draft import Draft, copy_of, only_text
+from console.drafts.draft import Draft, copy_of, rejecting_invalid_characters
 from console.drafts.store import Drafts
-from console.drafts.texts import lines_of, take_lines
+from console.drafts.texts import lines_of, replace_from_text
 from manage.configuration.object_order import as_loaded
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
@@ -28,7 +28,7 @@ class BrowserCopy(Struct, frozen=True):
     """The object and name of each changed secret. The values are not saved and must be entered again."""
 
 
-def kept_of(draft: Draft) -> BrowserCopy:
+def browser_backup(draft: Draft) -> BrowserCopy:
     """Return the backup of a draft for the browser to store."""
     copy = copy_of(draft.stage)
     names = draft.stage.names
@@ -55,29 +55,29 @@ def _own_pairs(element: Element) -> Iterator[Element]:
             yield from (pair for pair in descendants(part) if pair.tag == "nvpair")
 
 
-def bring_back(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Draft:
+def restore_draft(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Draft:
     """Create a draft from a browser's backup. Changes that others made in the meantime are preserved.
 
     Raise Failure or LanguageError if the backup cannot be loaded.
     """
-    wanted = WorkingCopy(_with(now, kept.names, kept.lines))
+    wanted = WorkingCopy(_with_objects(now, kept.names, kept.lines))
     for name, secret in kept.secrets:
         for pair in (pair for element in wanted.find_all(name) for pair in _own_pairs(element)):
             if pair.get("name") == secret:
                 wanted.document.set_attribute(pair, "value", MASK)
     try:
-        before = _with(now, kept.names, kept.was)
+        before = _with_objects(now, kept.names, kept.was)
     except (Failure, LanguageError):
         before = now  # The original objects depend on something that was deleted.
     draft = Draft(user, now)
-    draft.become(before, wanted.cib, "restored from the browser")
+    draft.add_stage(before, wanted.cib, "restored from the browser")
     drafts.keep(draft)
     return draft
 
 
-def _with(now: Element, names: tuple[str, ...], lines: str) -> Element:
+def _with_objects(now: Element, names: tuple[str, ...], lines: str) -> Element:
     """Return a copy of the CIB in which `lines` replaces the named objects."""
     copy = WorkingCopy(now)
-    with only_text():
-        take_lines(copy, lines, [element for name in names for element in copy.find_all(name)])
+    with rejecting_invalid_characters():
+        replace_from_text(copy, lines, [element for name in names for element in copy.find_all(name)])
     return copy.cib

@@ -20,11 +20,11 @@ from msgspec.structs import replace
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, clone, parse_xml, serialise
 from manage.configuration.commit import touched_names
-from manage.configuration.merge_documents import Clash, Key, merged, put_object, says, top_objects
+from manage.configuration.merge_documents import Key, MergeConflict, canonical_xml, merged, put_object, top_objects
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError
-from manage.ground.failure import NO_TEXT, is_about_characters
+from manage.ground.failure import INVALID_CHARACTER_MESSAGE, is_invalid_character_error
 
 STEPS_MAX = 100
 SAID_MAX = 100
@@ -52,7 +52,7 @@ class DraftedConfiguration(Struct, frozen=True):
     stage: int
     copy: WorkingCopy
     """The merged configuration. Conflicting values are taken from the draft."""
-    clashes: tuple[Clash, ...]
+    clashes: tuple[MergeConflict, ...]
     """The conflicts that must be resolved before the draft can be applied."""
     names: tuple[str, ...]
     """The objects that were added, changed or removed."""
@@ -106,7 +106,7 @@ class Draft:
         seen = self._seen
         if seen is None or (seen[1], seen[2].stage) != (applied, stage.number) or not _is_same(seen[0], now):
             # An applied draft has no pending changes, even if its objects have changed again.
-            seen = self._seen = now, applied, seen_from(replace(stage, base=stage.text) if applied else stage, now)
+            seen = self._seen = now, applied, merge_stage(replace(stage, base=stage.text) if applied else stage, now)
         return seen[2]
 
     def change(self, now: Element, said: str, work: Callable[[WorkingCopy], object]) -> list[str]:
@@ -116,10 +116,12 @@ class Draft:
         """
         view = self.view(now)
         copy = WorkingCopy.between(now, view.copy.cib)
-        with only_text():
+        with rejecting_invalid_characters():
             work(copy)
         before, after = top_objects(view.copy.root), top_objects(copy.root)
-        clashes = [each for each in view.clashes if says(before.get(each.key)) == says(after.get(each.key))]
+        clashes = [
+            each for each in view.clashes if canonical_xml(before.get(each.key)) == canonical_xml(after.get(each.key))
+        ]
         self._step(now, said, copy.cib, clashes)
         return copy.notices
 
@@ -133,7 +135,7 @@ class Draft:
             raise LanguageError("", f"invalid choice '{whose}': expected theirs or yours")
         document = clone(view.copy.cib)
         if whose == "theirs":
-            _put(document, clash.key, clash.settled("theirs"))
+            _put(document, clash.key, clash.resolved("theirs"))
         self._step(now, f"keep {whose} for {name}", document, [each for each in view.clashes if each is not clash])
 
     def undo(self) -> str:
@@ -150,17 +152,17 @@ class Draft:
             self._at = stages, place + 1
         return said
 
-    def _step(self, now: Element, said: str, document: Element, clashes: list[Clash]) -> None:
+    def _step(self, now: Element, said: str, document: Element, clashes: list[MergeConflict]) -> None:
         """Record a step. Objects with unresolved conflicts keep their old base, so that the conflicts persist."""
         view = self.view(now)
-        if len(clashes) == len(view.clashes) and says(document) == says(view.copy.cib):
+        if len(clashes) == len(view.clashes) and canonical_xml(document) == canonical_xml(view.copy.cib):
             return
         base = now if not clashes else clone(now)
         for each in clashes:
             _put(base, each.key, each.was)
-        self.become(base, document, said)
+        self.add_stage(base, document, said)
 
-    def become(self, base: Element, document: Element, said: str) -> None:
+    def add_stage(self, base: Element, document: Element, said: str) -> None:
         """Append a stage that changes `base` into `document`."""
         names = tuple(touched_names(WorkingCopy.between(base, document)))
         made = DraftStage(next(_numbers), said[:SAID_MAX] or "a change", names, _packed(base), _packed(document))
@@ -173,14 +175,14 @@ class Draft:
 
 
 @contextmanager
-def only_text() -> Iterator[None]:
+def rejecting_invalid_characters() -> Iterator[None]:
     """Convert errors about characters that are invalid in XML into LanguageError."""
     try:
         yield
     except ValueError as error:
-        if not is_about_characters(error):
+        if not is_invalid_character_error(error):
             raise
-        raise LanguageError("", NO_TEXT) from None
+        raise LanguageError("", INVALID_CHARACTER_MESSAGE) from None
 
 
 def _is_same(one: Element, other: Element) -> bool:
@@ -193,11 +195,11 @@ def copy_of(stage: DraftStage) -> WorkingCopy:
     return WorkingCopy.between(parse_xml(zlib.decompress(stage.base)), parse_xml(zlib.decompress(stage.text)))
 
 
-def seen_from(stage: DraftStage, now: Element) -> DraftedConfiguration:
+def merge_stage(stage: DraftStage, now: Element) -> DraftedConfiguration:
     """Merge a stage into the current configuration."""
     document, clashes = merged(copy_of(stage), now)
     for each in clashes:
-        _put(document.root, each.key, each.settled("yours"))
+        _put(document.root, each.key, each.resolved("yours"))
     copy = WorkingCopy.between(now, document.root)
     return DraftedConfiguration(stage.number, copy, tuple(clashes), tuple(touched_names(copy)))
 

@@ -12,13 +12,21 @@ from cib.values.scalars import is_name
 from console.drafts.agents import agent_named
 from console.drafts.constraints import constraint_parts
 from console.drafts.fields import Field, FieldGroup
-from console.drafts.forms import Known, filled, form_of, thing_of
+from console.drafts.forms import MetadataLookup, filled, form_of, parse_element
 from console.drafts.removing import remove
 from console.drafts.resources import free_name, new_primitive
-from console.drafts.texts import add_lines, lines_of, object_of, take_lines, take_xml, whole_text, xml_of_object
+from console.drafts.texts import (
+    add_lines,
+    lines_of,
+    object_of,
+    replace_from_text,
+    replace_from_xml,
+    whole_text,
+    xml_of_object,
+)
 from ipc import exit_codes
 from manage.configuration.load_objects import replace_objects
-from manage.configuration.remarks import remarks_of
+from manage.configuration.remarks import comment_lines
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError, did_you_mean
@@ -71,18 +79,18 @@ class OpenedObject(Struct, frozen=True):
         return kind_of(self.element) if self.element is not None else ""
 
 
-def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject:
+def open_object(copy: WorkingCopy, subject: EditTarget, known: MetadataLookup) -> OpenedObject:
     """Open an existing object or prepare a new one. Raise Failure for an unknown name or type."""
     if subject.object:
         element = object_of(copy, subject.object)
-        return OpenedObject(element, thing_of(element))
+        return OpenedObject(element, parse_element(element))
     kind = subject.kind
     if kind not in NEW_KINDS:
         text = f"there is no form for '{kind}'{did_you_mean(kind, NEW_KINDS)}; expected {', '.join(NEW_KINDS)}"
         raise Failure(exit_codes.USAGE, text)
     if kind in SETS:
         there = next((each for each in copy.objects() if kind_of(each) == kind), None)
-        return OpenedObject(there, Properties(kind, AttributeSet(kind)) if there is None else thing_of(there))
+        return OpenedObject(there, Properties(kind, AttributeSet(kind)) if there is None else parse_element(there))
     if kind in ("text", "all"):
         return OpenedObject(None, None, kind == "all")
     if kind == "primitive":
@@ -100,7 +108,7 @@ def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject
     return OpenedObject(None, new[kind])
 
 
-def form(copy: WorkingCopy, subject: OpenedObject, known: Known) -> list[FieldGroup]:
+def form(copy: WorkingCopy, subject: OpenedObject, known: MetadataLookup) -> list[FieldGroup]:
     """Return an object's form, or an empty list if it has none. The form for a new object starts with its name."""
     thing = subject.thing
     if subject.element is not None:
@@ -152,16 +160,16 @@ def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str
         if there is None and not subject.is_all:
             add_lines(copy, given.get("text", ""))
         else:
-            take_lines(copy, given.get("text", ""), copy.objects() if there is None else [there])
+            replace_from_text(copy, given.get("text", ""), copy.objects() if there is None else [there])
         return
     if view == "xml":
-        take_xml(copy, given.get("text", ""), there)
+        replace_from_xml(copy, given.get("text", ""), there)
         return
     if subject.thing is None or isinstance(subject.thing, RawXml):
         raise LanguageError("", f"{subject.name or 'this object'} has no form: edit it as text")
     thing = filled(subject.thing, given)
     if there is not None and thing != subject.thing:
-        replace_objects(copy, [there], [thing], [remarks_of(there)])
+        replace_objects(copy, [there], [thing], [comment_lines(there)])
     if there is not None:
         return
     if not isinstance(thing, Properties):
@@ -169,5 +177,5 @@ def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str
         if not is_name(name):
             raise LanguageError("", f"'{name}' is not a valid name: expected letters, digits, '_', '-' and '.'")
         thing = replace(thing, id=name)
-    with copy.whole():
+    with copy.atomic():
         copy.put(thing)

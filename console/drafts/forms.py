@@ -30,7 +30,7 @@ from manage.language.objects import (
 from manage.language.read import NotExpressible
 from manage.language.translation import read
 
-Known = Callable[[AgentSpec], AgentMetadata | None]
+MetadataLookup = Callable[[AgentSpec], AgentMetadata | None]
 """A function that returns an agent's metadata."""
 _INFINITY = re.compile(r"^\s*([+-]?)inf(inity)?\s*$", re.IGNORECASE)
 _NODE_ATTRIBUTES = (
@@ -44,7 +44,7 @@ _OF_SETS: dict[str, tuple[str, tuple[Setting, ...], tuple[str, ...]]] = {
 }
 
 
-def thing_of(element: Element) -> ConfigurationObject | None:
+def parse_element(element: Element) -> ConfigurationObject | None:
     """Convert an XML element to a configuration object. Return None if crm syntax cannot express it."""
     try:
         return read(element)
@@ -59,11 +59,11 @@ def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> AgentSpec 
     if thing.agent is not None or not thing.template:
         return thing.agent
     template = copy.find(thing.template)
-    found = thing_of(template) if template is not None else None
+    found = parse_element(template) if template is not None else None
     return found.agent if isinstance(found, Primitive) else None
 
 
-def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) -> list[FieldGroup]:
+def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: MetadataLookup) -> list[FieldGroup]:
     """Return an object's form, or an empty list if it has none."""
     match thing:
         case Primitive():
@@ -106,7 +106,7 @@ def filled(thing: ConfigurationObject, given: Mapping[str, str]) -> Configuratio
     return thing
 
 
-def with_given(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
+def fill_and_validate(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
     """Fill a form with submitted values, validate them, and return the number of invalid fields."""
     wrong = 0
     for part in parts:

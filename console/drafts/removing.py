@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, clone, new_element, parent_of, tag_of, to_line
 from manage.configuration.load_objects import replace_objects
-from manage.configuration.remarks import remarks_of
+from manage.configuration.remarks import comment_lines
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.objects import ConfigurationObject, RawXml
 from manage.language.read import NotExpressible
@@ -16,12 +16,14 @@ def remove(copy: WorkingCopy, name: str) -> None:
     copy.delete([name], force=True)  # The preview shows which resources this stops.
 
 
-def leave(copy: WorkingCopy, name: str) -> None:
+def revert(copy: WorkingCopy, name: str) -> None:
     """Revert an object to its state before the draft. Raises LanguageError."""
     before = WorkingCopy(copy.base)
     old = before.find_all(name)
     if old:
-        replace_objects(copy, copy.find_all(name), [_thing(each) for each in old], [remarks_of(each) for each in old])
+        replace_objects(
+            copy, copy.find_all(name), [_thing(each) for each in old], [comment_lines(each) for each in old]
+        )
     else:
         remove(copy, name)
 

@@ -15,7 +15,7 @@ from console.drafts.fields import Field, FieldGroup, field_of, given_values, set
 from ipc.agent_classes import WITH_PARAMETERS
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.advised_timeouts import BUILT_IN_TIMEOUT
-from manage.configuration.agents_check import GIVEN_BY_THE_CLUSTER
+from manage.configuration.agents_check import CLUSTER_SUPPLIED_PARAMETERS
 from manage.language.objects import AgentSpec, AttributeSet, Container, Operation, Operations, Primitive
 
 _OPERATION = {setting.name: setting for setting in OPERATION_ATTRIBUTES}
@@ -31,7 +31,7 @@ def primitive_parts(thing: Primitive, agent: AgentSpec | None, metadata: AgentMe
     known = settings_of(agent, metadata) if agent is not None else []
     parameters = metadata.parameters if metadata is not None else ()
     is_device = agent is not None and agent.standard == "stonith"
-    by_others = GIVEN_BY_THE_CLUSTER if is_device else frozenset[str]()
+    by_others = CLUSTER_SUPPLIED_PARAMETERS if is_device else frozenset[str]()
     required = [
         each.name
         for each in parameters

@@ -8,7 +8,7 @@ from cib.tree.xml import children, descendants
 from cib.values.reports import Report
 from console.drafts.agents import KnownAgents
 from console.drafts.draft import DraftedConfiguration
-from console.drafts.forms import agent_of, thing_of
+from console.drafts.forms import agent_of, parse_element
 from console.drafts.masks import masks_left
 from manage.configuration.before_commit import problems
 from manage.configuration.node_addresses import known_locally
@@ -30,7 +30,7 @@ class DraftProblem(Struct, frozen=True):
 
 def agents_in(view: DraftedConfiguration) -> list[AgentSpec]:
     """Return the agents of the resources that a draft changes."""
-    found = [agent_of(view.copy, thing_of(each)) for name in view.names for each in view.copy.find_all(name)]
+    found = [agent_of(view.copy, parse_element(each)) for name in view.names for each in view.copy.find_all(name)]
     return list(dict.fromkeys(agent for agent in found if agent is not None))
 
 

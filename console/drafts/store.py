@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from console.actions.dry_run import MemoryBackend
-from console.actions.orders import Order, OrderKind, Tell
+from console.actions.orders import ActionDefinition, Order, ProgressCallback
 from console.actions.without_status import WithoutStatus
 from console.drafts.draft import Draft, DraftStage, copy_of
 from console.drafts.masks import masks_left
@@ -33,7 +33,7 @@ class Drafts:
         self._thrown: dict[str, Draft] = {}
         """Recently discarded drafts, which can still be restored."""
 
-    def of(self, user: str) -> list[Draft]:
+    def for_user(self, user: str) -> list[Draft]:
         """Return a user's drafts, most recently used first."""
         oldest = time.time() - KEPT_S
         for each in list(self._drafts.values()):
@@ -47,7 +47,7 @@ class Drafts:
 
     def find(self, name: str, user: str) -> Draft:
         """Return a user's draft by name. Raise Failure if it does not exist."""
-        found = next((each for each in self.of(user) if each.name == name), None)
+        found = next((each for each in self.for_user(user) if each.name == name), None)
         if found is None:
             raise Failure(exit_codes.NO_SUCH, f"draft '{name}' no longer exists or belongs to another user")
         found.used = int(time.time())
@@ -55,11 +55,11 @@ class Drafts:
 
     def sent(self, form: str, user: str) -> Draft | None:
         """Return the draft to which this form was already submitted, if any."""
-        return next((each for each in self.of(user) if form and form in each.sent), None)
+        return next((each for each in self.for_user(user) if form and form in each.sent), None)
 
     def keep(self, draft: Draft) -> None:
         """Add a draft. Raise Failure if its user has reached the limit."""
-        there = self.of(draft.user)
+        there = self.for_user(draft.user)
         if len(there) >= OF_EACH_MAX:
             done = next((each for each in reversed(there) if each.is_applied), None)
             if done is None:
@@ -74,20 +74,20 @@ class Drafts:
         del self._drafts[draft.name]
         self._thrown = dict([*self._thrown.items(), (draft.name, draft)][-THROWN_MAX:])
 
-    def thrown(self, name: str, user: str) -> Draft | None:
+    def discarded(self, name: str, user: str) -> Draft | None:
         """Return a user's discarded draft if it can still be restored."""
         found = self._thrown.get(name)
         return found if found is not None and found.user == user else None
 
-    def have_back(self, name: str, user: str) -> None:
+    def restore(self, name: str, user: str) -> None:
         """Restore a discarded draft. Raise Failure if it is gone or the user has reached the limit."""
-        draft = self.thrown(name, user)
+        draft = self.discarded(name, user)
         if draft is None:
             raise Failure(exit_codes.NO_SUCH, f"draft '{name}' no longer exists")
         self.keep(draft)
         del self._thrown[name]
 
-    def kind(self, order: Order, user: str) -> OrderKind:
+    def kind(self, order: Order, user: str) -> ActionDefinition:
         """Return the action definition that applies a draft. Raise Failure if the draft changed after its preview."""
         name, _, number = order.name.partition(".")
         draft = self.find(name, user)
@@ -95,15 +95,15 @@ class Drafts:
         if number != str(stage.number):
             raise Failure(exit_codes.OLD, "the draft has changed since the preview: review it again")
 
-        def work(backend: Backend, order: Order, tell: Tell) -> None:
+        def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
             apply(stage, backend)
             if not isinstance(backend, MemoryBackend):
                 draft.applied = stage.number
 
-        return OrderKind("Apply", f"Apply {title_of(stage)}", "", work)
+        return ActionDefinition("Apply", f"Apply {title_of(stage)}", "", work)
 
 
-def order_to_apply(draft: Draft) -> Order:
+def apply_request(draft: Draft) -> Order:
     """Return the request that applies the current stage of a draft."""
     return Order(APPLY, f"{draft.name}.{draft.stage.number}")
 

@@ -47,7 +47,7 @@ def xml_of_object(element: Element) -> str:
     return to_text(in_its_section(without_secrets(element), element))
 
 
-def take_lines(copy: WorkingCopy, text: str, instead_of: Iterable[Element] = ()) -> list[str]:
+def replace_from_text(copy: WorkingCopy, text: str, instead_of: Iterable[Element] = ()) -> list[str]:
     """Replace the objects `instead_of` with those defined in `text`, and return the new names.
 
     Raises LanguageError, or Failure with all syntax errors.
@@ -65,13 +65,13 @@ def add_lines(copy: WorkingCopy, text: str) -> None:
     load_objects(copy, [_unmasked(each.thing, copy) for each in entries], "update", [each.remarks for each in entries])
 
 
-def take_xml(copy: WorkingCopy, text: str, instead_of: Element | None) -> None:
+def replace_from_xml(copy: WorkingCopy, text: str, instead_of: Element | None) -> None:
     """Add an object from XML, or replace `instead_of` with it. Raises LanguageError."""
     thing = _element(text.strip(), copy)
     if instead_of is not None:
         replace_objects(copy, [instead_of], [thing])
         return
-    with copy.whole():
+    with copy.atomic():
         copy.put(thing)
 
 

@@ -11,7 +11,7 @@ from console.drafts.draft import Draft, DraftedConfiguration
 from console.drafts.review import DraftProblem
 from console.drafts.texts import with_members
 from manage.comparison import differences
-from manage.configuration.merge_documents import Clash
+from manage.configuration.merge_documents import MergeConflict
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
@@ -74,7 +74,7 @@ class DraftView(Struct, frozen=True):
     """Problems that do not belong to a changed object."""
 
 
-def told(
+def build_draft_view(
     draft: Draft, view: DraftedConfiguration, problems: Iterable[DraftProblem], others: Iterable[Draft]
 ) -> DraftView:
     """Build the view model of a draft."""
@@ -119,13 +119,13 @@ def _masked_lines(copy: WorkingCopy, elements: list[Element]) -> list[str]:
     return [f"{line}{_SHOWN}{masked}" for line, masked in zip(real, shown, strict=True)]
 
 
-def _contradiction(clash: Clash, view: DraftedConfiguration) -> Contradiction:
+def _contradiction(clash: MergeConflict, view: DraftedConfiguration) -> Contradiction:
     texts = [
         text_of(view.copy, with_members([each])) if each is not None else ""
         for each in (clash.was, clash.theirs, clash.yours)
     ]
     there = next(each for each in (clash.yours, clash.theirs, clash.was) if each is not None)
-    settled = clash.settled("theirs"), clash.settled("yours")
+    settled = clash.resolved("theirs"), clash.resolved("yours")
     theirs, yours = ([] if each is None else with_members([each]) for each in settled)
     root = view.copy.base
     return Contradiction(

@@ -12,7 +12,7 @@ from cib.configuration import fenceable_nodes
 from cib.tree.xml import descendants
 from console.drafts.fields import Field, FieldGroup, field_of
 from ipc import exit_codes
-from manage.actions.fencing_devices import Given, devices, lines, questions
+from manage.actions.fencing_devices import DeviceArguments, devices, lines, questions
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.load_objects import load_objects
 from manage.configuration.properties import property_value
@@ -20,11 +20,11 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
 from manage.language.parse import parse_line
-from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
-from manage.wizards.describing import default_in_words
+from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
+from manage.wizards.describing import format_default
 from manage.wizards.filling import WizardError, fill, is_wanted, value_problem
-from manage.wizards.finding import with_found
-from manage.wizards.placing import place
+from manage.wizards.finding import with_detected_values
+from manage.wizards.placing import apply_wizard
 from manage.wizards.values import KINDS
 
 _RARE = ("broadcast", "iflabel", "nic")
@@ -85,7 +85,7 @@ def wizard_named(name: str) -> Wizard:
 def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str]) -> list[FieldGroup]:
     """Return a wizard's form with submitted values and errors. Each included wizard has its own section."""
     parts: list[FieldGroup] = []
-    for include, all_ in groupby(slots(wizard), key=lambda slot: slot.part):
+    for include, all_ in groupby(all_parameters(wizard), key=lambda slot: slot.part):
         title = load(include.wizard).summary if include is not None else ""
         fields = [_field(slot, given, nodes) for slot in all_]
         is_open = include is None or include.required or include.if_missing or any(field.value for field in fields)
@@ -96,7 +96,7 @@ def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str])
 
 def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str]) -> Field:
     parameter = slot.parameter
-    setting = Setting(parameter.name, _KINDS.get(parameter.kind, "string"), default_in_words(slot), parameter.summary)
+    setting = Setting(parameter.name, _KINDS.get(parameter.kind, "string"), format_default(slot), parameter.summary)
     made = field_of(setting, "", given.get(slot.name, ""), required=slot.required)
     made.name, made.value = slot.name, given.get(slot.name, "")
     made.expected = KINDS[parameter.kind].expected
@@ -114,10 +114,10 @@ def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str])
 
 def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str]) -> None:
     """Add a wizard's objects to the working copy. Raise Failure with all validation errors."""
-    known = {slot.name for slot in slots(wizard)}
+    known = {slot.name for slot in all_parameters(wizard)}
     values = {name: text.strip() for name, text in given.items() if name in known}
     try:
-        place(copy, fill(wizard, with_found(wizard.name, values), copy.node_names()))
+        apply_wizard(copy, fill(wizard, with_detected_values(wizard.name, values), copy.node_names()))
     except WizardError as error:
         raise Failure(exit_codes.DATA_ERROR, error.problems[0], error.problems[1:]) from None
 
@@ -125,7 +125,7 @@ def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str]) ->
 def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[str, str]) -> list[FieldGroup]:
     """Return the form for a fence agent's shared and per-node parameters."""
     fields = []
-    for question in questions(metadata, nodes, Given({}, {})):
+    for question in questions(metadata, nodes, DeviceArguments({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
         made = field_of(Setting(question.name, "string", "", question.text), "", "", required=question.required)
         made.name, made.label, made.value = name, name, given.get(name, "")
@@ -136,8 +136,8 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
 
 def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str]) -> None:
     """Add fence devices for all nodes and enable fencing. Raises Failure or LanguageError."""
-    nodes, told = fenceable_nodes(copy.document), Given({}, {})
-    for question in questions(metadata, nodes, Given({}, {})):
+    nodes, told = fenceable_nodes(copy.document), DeviceArguments({}, {})
+    for question in questions(metadata, nodes, DeviceArguments({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
         value = given.get(name, "").strip()
         if value:

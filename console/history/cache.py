@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from typing import TypeVar, cast
 
-from manage.history.kept_file import KeptFile
+from manage.history.kept_file import StoredFile
 
 Value = TypeVar("Value")
 VALUES_MAX = 5000
@@ -19,11 +19,11 @@ class FileCache:
         self._small: dict[Hashable, object] = {}
         self._large: dict[Hashable, object] = {}
 
-    def of(self, key: Hashable, make: Callable[[], Value]) -> Value:
+    def get(self, key: Hashable, make: Callable[[], Value]) -> Value:
         """Return the cached value for `key`, calling `make` on a miss."""
         return _found(self._small, VALUES_MAX, key, make)
 
-    def knows(self, key: Hashable) -> bool:
+    def contains(self, key: Hashable) -> bool:
         """Return whether a small value is cached for `key`."""
         return key in self._small
 
@@ -41,6 +41,6 @@ def _found(known: dict[Hashable, object], most: int, key: Hashable, make: Callab
     return cast("Value", known[key])
 
 
-def stamp(node: str, file: KeptFile) -> Hashable:
+def stamp(node: str, file: StoredFile) -> Hashable:
     """Return a cache key that changes whenever the file does."""
     return node, file.name, file.changed_at, file.size

@@ -11,8 +11,8 @@ from cib.tree.xml import parse_xml, to_line
 from console.actions.orders import Order
 from console.history.cache import FileCache
 from console.history.node_archive import Missing, NodeArchive
-from console.history.undoing import GO_BACK, TAKE_BACK, Documents, InTheWay, clashes
-from console.history.versions import Version, configuration, find, kept, told
+from console.history.undoing import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
+from console.history.versions import Version, archived_versions, configuration, describe_version, find
 from manage.actions.taking_back import changed_secrets
 from manage.comparison import configuration_differences
 from manage.language.secret_values import without_secrets
@@ -42,15 +42,15 @@ class Changes(Struct, frozen=True):
 
 def documents_of(archive: NodeArchive, name: str, memory: FileCache) -> Documents:
     """Load an archived configuration and its predecessor. Raises Failure."""
-    found = find(kept(archive, memory), name, archive.node)
+    found = find(archived_versions(archive, memory), name, archive.node)
     before, after = (
         configuration(archive, file, memory).to_bytes().decode() if file is not None else ""
         for file in (found.before, found.file)
     )
-    return Documents(told(archive, found, memory), before, after, archive.masked)
+    return Documents(describe_version(archive, found, memory), before, after, archive.masked)
 
 
-def for_others(found: Documents) -> Documents:
+def masked_for_peers(found: Documents) -> Documents:
     """Mask the secrets in both configurations before they are sent to another console."""
     if found.masked:
         return found
@@ -68,9 +68,9 @@ def changes_in(found: Documents, current: bytes, later: Sequence[Version], missi
     in_the_way = clashes(found, current, later) if current else []
     orders = []
     if current and found.before and not in_the_way and not found.hidden:
-        orders.append(Order(TAKE_BACK, version.version))
+        orders.append(Order(UNDO_VERSION, version.version))
     if current and later:
-        orders.append(Order(GO_BACK, version.version))
+        orders.append(Order(ROLL_BACK, version.version))
     return Changes(
         version, lines, secrets=found.hidden, in_the_way=in_the_way, later=list(later), orders=orders,
         missing=list(missing),

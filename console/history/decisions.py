@@ -10,15 +10,15 @@ from cib.disk.archive_listing import HEAD_BYTES, head_of
 from cib.errors import CibError
 from console.history.cache import FileCache
 from console.history.node_archive import Missing, NodeArchive
-from console.history.pictures import picture_of
-from console.history.timeline import TimelineFilter, story_of, together
+from console.history.pictures import snapshot_of
+from console.history.timeline import TimelineFilter, merge_timelines, node_timeline
 from console.history.versions import number_of
 from ipc import exit_codes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.packing import plain_name
-from manage.history.commits import configuration_in, read_document, words_between
-from manage.history.kept_file import KeptFile
+from manage.history.commits import changes_between, configuration_in, read_document
+from manage.history.kept_file import StoredFile
 from manage.history.timeline import Happening, Kind
 from manage.simulation.plans import plan
 
@@ -64,7 +64,7 @@ class Decision(Struct, frozen=True):
     missing: list[Missing]
 
 
-def input_of(archive: NodeArchive, name: str) -> KeptFile:
+def input_of(archive: NodeArchive, name: str) -> StoredFile:
     """Find a saved scheduler input by name or number. Raises Failure."""
     named = [file for file in archive.inputs if plain_name(file.name) == name]
     numbered = [file for file in archive.inputs if _KIND.sub("", plain_name(file.name)) == name]
@@ -74,16 +74,16 @@ def input_of(archive: NodeArchive, name: str) -> KeptFile:
     raise Failure(exit_codes.NO_SUCH, f"{archive.node} has no saved scheduler input '{name}'{near}")
 
 
-def decision_of(archive: NodeArchive, name: str, memory: FileCache) -> Decision:
+def transition_details(archive: NodeArchive, name: str, memory: FileCache) -> Decision:
     """Return the details of a past transition. Raises Failure."""
     file = input_of(archive, name)
     place = archive.inputs.index(file)
     older = archive.inputs[place + 1] if place + 1 < len(archive.inputs) else None
     newer = archive.inputs[place - 1] if place else None
-    picture = picture_of(archive, file, memory)
-    own, (summary, status) = _id(archive, file), (picture.summary, picture.glance)
+    picture = snapshot_of(archive, file, memory)
+    own, (summary, status) = _id(archive, file), (picture.summary, picture.brief_status)
     around = TimelineFilter(file.changed_at - _AROUND_S, file.changed_at + _AROUND_S, ("transition",))
-    told = next((one for one in story_of(archive, around, memory).happenings if one.transition == own), None)
+    told = next((one for one in node_timeline(archive, around, memory).happenings if one.transition == own), None)
     return Decision(
         id=own,
         node=archive.node,
@@ -104,22 +104,22 @@ def decision_of(archive: NodeArchive, name: str, memory: FileCache) -> Decision:
     )
 
 
-def _led_to(archive: NodeArchive, before: KeptFile | None, until: float, memory: FileCache) -> list[Happening]:
+def _led_to(archive: NodeArchive, before: StoredFile | None, until: float, memory: FileCache) -> list[Happening]:
     """Return the latest changes and failures between two transitions."""
     since = max(before.changed_at if before is not None else 0, until - LED_S_MAX)
     wanted = TimelineFilter(since, until + 0.001, CAUSES)
-    found = together([story_of(archive, wanted, memory)], wanted).happenings
+    found = merge_timelines([node_timeline(archive, wanted, memory)], wanted).happenings
     if before is not None:  # Exclude changes that the previous transition already handled.
         known = number_of(head_of(read_document(before, HEAD_BYTES)).version)
         found = [one for one in found if not one.version or number_of(one.version) > known]
     return found[:LED_MAX][::-1]
 
 
-def _id(archive: NodeArchive, file: KeptFile) -> str:
+def _id(archive: NodeArchive, file: StoredFile) -> str:
     return f"{archive.node}:{plain_name(file.name)}"
 
 
-def _changed(before: KeptFile | None, now: KeptFile) -> list[str]:
+def _changed(before: StoredFile | None, now: StoredFile) -> list[str]:
     """Describe the configuration changes between two scheduler inputs.
 
     Return an empty list if either is unavailable.
@@ -128,6 +128,6 @@ def _changed(before: KeptFile | None, now: KeptFile) -> list[str]:
         return []
     try:
         heads = [head_of(read_document(file, HEAD_BYTES)).version for file in (before, now)]
-        return [] if heads[0] == heads[1] else list(words_between(configuration_in(before), configuration_in(now)))
+        return [] if heads[0] == heads[1] else list(changes_between(configuration_in(before), configuration_in(now)))
     except (Failure, CibError):
         return []

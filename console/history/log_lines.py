@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 
 from console.history.node_archive import Missing, NodeArchive
-from console.history.time_range import written
+from console.history.time_range import read_entries
 from manage.history.events import is_notable
 from manage.report.masking import Masking
 
@@ -37,7 +37,7 @@ class Lines(Struct, frozen=True):
 
 def lines_of(archive: NodeArchive, since: float, until: float, *, everything: bool = False) -> Lines:
     """Return one node's log entries. Diagnostic entries are included only with `everything`. Raises Failure."""
-    window, missing = written(archive, since, until, everything=everything)
+    window, missing = read_entries(archive, since, until, everything=everything)
     chosen = [entry for entry in window.entries if everything or not entry.event or is_notable(entry)]
     masking = Masking()
     lines = [Line(one.at, one.node, one.level, masking.text(one.line)) for one in chosen[-LINES_MAX:]]

@@ -20,12 +20,12 @@ from cib.disk.archive_listing import ARCHIVE, HEAD_BYTES
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.history.commits import read_document
-from manage.history.kept_file import KeptFile, kept_at
-from manage.history.kept_inputs import NAME_OF_INPUT, decided_at
+from manage.history.kept_file import StoredFile, stored_file_at
+from manage.history.kept_inputs import NAME_OF_INPUT, execution_time
 from manage.history.log_files import with_rotated
 from manage.history.log_window import last_written
 from manage.history.source import VERSIONS, HistorySource, NodeLogs
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 Read = Callable[[str, str], Awaitable[int]]
 """A function that opens a root-only file by kind and name, and returns its descriptor."""
@@ -40,14 +40,14 @@ class NodeArchive(Struct, frozen=True):
     node: str
     zone: tzinfo
     """The time zone of the log timestamps."""
-    logs: list[KeptFile]
-    inputs: list[KeptFile]
+    logs: list[StoredFile]
+    inputs: list[StoredFile]
     """The saved scheduler inputs."""
-    versions: list[KeptFile]
+    versions: list[StoredFile]
     """The CIB files from which the configuration history is derived."""
     masked: bool
     """Whether secrets are masked in all files."""
-    console: tuple[KeptFile, ...] = ()
+    console: tuple[StoredFile, ...] = ()
     """The console's journal, which records actions and rejected logins."""
 
 
@@ -68,7 +68,7 @@ class _Listed(Struct):
     changed_at: int
 
 
-def shelves_of(source: HistorySource) -> list[NodeArchive]:
+def report_archives(source: HistorySource) -> list[NodeArchive]:
     """Return the history files of each node in a report. Raises Failure."""
     return [_of_report(node) for node in source.nodes]
 
@@ -85,10 +85,10 @@ def end_of(shelves: Iterable[NodeArchive]) -> float:
 
 def _of_report(node: NodeLogs) -> NodeArchive:
     try:
-        logs = [kept_at(path) for path in with_rotated(node.log)] if node.log is not None else []
-        inputs = [kept_at(path) for path in _files(node.inputs)]
-        newest = [kept_at(node.cib)] if node.cib is not None else []
-        archives = [kept_at(path) for path in _files(node.inputs.parent / VERSIONS) if ARCHIVE.match(path.name)]
+        logs = [stored_file_at(path) for path in with_rotated(node.log)] if node.log is not None else []
+        inputs = [stored_file_at(path) for path in _files(node.inputs)]
+        newest = [stored_file_at(node.cib)] if node.cib is not None else []
+        archives = [stored_file_at(path) for path in _files(node.inputs.parent / VERSIONS) if ARCHIVE.match(path.name)]
     except OSError as error:
         raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
     inputs = _by_age(_dated(each) for each in inputs if NAME_OF_INPUT.fullmatch(each.name))
@@ -97,10 +97,10 @@ def _of_report(node: NodeLogs) -> NodeArchive:
     return NodeArchive(node.name, node.zone, _by_age(logs), inputs, versions, masked=True)
 
 
-def _dated(file: KeptFile) -> KeptFile:
+def _dated(file: StoredFile) -> StoredFile:
     """Date a scheduler input by its content, because copying a report can change file times."""
     try:
-        at = decided_at(read_document(file, HEAD_BYTES))
+        at = execution_time(read_document(file, HEAD_BYTES))
     except Failure:
         return file  # The damage is reported when the file is read.
     return file if at is None else replace(file, changed_at=float(at))
@@ -113,14 +113,14 @@ def _files(directory: Path) -> list[Path]:
 async def own_archive(node: str, read: Read) -> NodeArchive:
     """Return this node's history files, if the privileged process allows the user to read them. Raises Failure."""
     logs, inputs, archives = [await _listed(read, kind) for kind in ("log", "input", "archive")]
-    own = KeptFile("journal", 0, time.time(), _opener(read, "console", "journal"))
-    return NodeArchive(node, zone_here(), _by_age(logs), _by_age(inputs), _by_number(archives), False, (own,))
+    own = StoredFile("journal", 0, time.time(), _opener(read, "console", "journal"))
+    return NodeArchive(node, process_zone(), _by_age(logs), _by_age(inputs), _by_number(archives), False, (own,))
 
 
-async def _listed(read: Read, kind: str) -> list[KeptFile]:
+async def _listed(read: Read, kind: str) -> list[StoredFile]:
     with os.fdopen(await read("list", kind), "rb") as told:
         files = msgspec.json.decode(told.read(), type=list[_Listed])
-    return [KeptFile(each.name, each.size, each.changed_at, _opener(read, kind, each.name)) for each in files]
+    return [StoredFile(each.name, each.size, each.changed_at, _opener(read, kind, each.name)) for each in files]
 
 
 def _opener(read: Read, kind: str, name: str) -> Callable[[], IO[bytes]]:
@@ -139,11 +139,11 @@ async def _open(read: Read, kind: str, name: str) -> int:
     return await read(kind, name)
 
 
-def _by_age(files: Iterable[KeptFile]) -> list[KeptFile]:
+def _by_age(files: Iterable[StoredFile]) -> list[StoredFile]:
     return sorted(files, key=lambda file: (file.changed_at, _number(file.name)), reverse=True)
 
 
-def _by_number(archives: Iterable[KeptFile]) -> list[KeptFile]:
+def _by_number(archives: Iterable[StoredFile]) -> list[StoredFile]:
     """Sort CIB archives newest first by their sequence number, which never wraps."""
     return sorted(archives, key=lambda file: _number(file.name), reverse=True)
 

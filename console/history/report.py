@@ -10,12 +10,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec import Struct
 
 from console.history.node_archive import Missing, NodeArchive
-from console.history.time_range import written
+from console.history.time_range import read_entries
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.ground.packing import packed
 from manage.history.commits import read_document
-from manage.history.kept_file import KeptFile
+from manage.history.kept_file import StoredFile
 from manage.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
 from manage.report.masking import Masking
 
@@ -37,7 +37,7 @@ class ReportPart(Struct, frozen=True):
 def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b"") -> ReportPart:
     """Pack one node's history for a time range. `current` is its active CIB, if available. Raises Failure."""
     masking = Masking()
-    window, missing = written(archive, since, until, most=LOG_BYTES_MAX)
+    window, missing = read_entries(archive, since, until, most=LOG_BYTES_MAX)
     if window.since > since:
         missing.append(Missing(archive.node, "the log exceeds the size limit for console reports", window.since))
     log = "".join(f"{masking.text(entry.line)}\n" for entry in window.entries)
@@ -52,7 +52,7 @@ def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b
 
 
 def _documents(
-    directory: str, files: Sequence[KeptFile], since: float, until: float
+    directory: str, files: Sequence[StoredFile], since: float, until: float
 ) -> Iterator[tuple[str, bytes, float]]:
     """Yield the masked CIB files in a time range, newest first, up to the size limit."""
     size, masking = 0, Masking()
@@ -69,7 +69,7 @@ def _documents(
         yield f"{directory}/{file.name}", data, file.changed_at
 
 
-def whole(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at: float) -> bytes:
+def combine_report(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at: float) -> bytes:
     """Combine all nodes' parts into one archive with the top-level directory `name`. Raises Failure."""
     lacking = [*missing, *(one for part in parts for one in part.missing)]
     told = "".join(f"{one.node}: {one.why}\n" for one in lacking)

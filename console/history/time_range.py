@@ -9,10 +9,10 @@ from msgspec.structs import replace
 from console.history.node_archive import Missing, NodeArchive
 from ipc import exit_codes
 from manage.ground.failure import Failure
-from manage.history.log_window import WINDOW_BYTES, Window, newest
+from manage.history.log_window import WINDOW_BYTES, Window, read_window
 
 
-def written(
+def read_entries(
     archive: NodeArchive, since: float, until: float, *, most: int = WINDOW_BYTES, everything: bool = True
 ) -> tuple[Window, list[Missing]]:
     """Return a node's log entries in time order, and any missing data.
@@ -20,14 +20,16 @@ def written(
     Raise Failure if the cluster log is unreadable.
     """
     try:
-        window = newest(archive.logs, archive.node, since, until, archive.zone, most=most, everything=everything)
+        window = read_window(archive.logs, archive.node, since, until, archive.zone, most=most, everything=everything)
     except OSError as error:
         raise Failure(
             exit_codes.NO_INPUT, f"cannot read the log of {archive.node}: {error.strerror or 'timed out'}"
         ) from None
     missing = [] if archive.logs else [Missing(archive.node, "no log was found")]
     try:
-        own = newest(archive.console, archive.node, window.since, until, archive.zone, most=most, everything=everything)
+        own = read_window(
+            archive.console, archive.node, window.since, until, archive.zone, most=most, everything=everything
+        )
     except (Failure, OSError):
         return window, missing  # There is no journal without systemd. The cluster log also records changes.
     return replace(window, entries=[*merge(window.entries, own.entries, key=lambda entry: entry.at)]), missing

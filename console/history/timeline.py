@@ -11,15 +11,16 @@ from msgspec.structs import replace
 
 from console.history.cache import FileCache
 from console.history.node_archive import Missing, NodeArchive
-from console.history.pictures import words_of
-from console.history.time_range import written
+from console.history.pictures import plan_summary
+from console.history.time_range import read_entries
 from console.history.versions import Version, all_versions, versions_of
 from manage.ground.failure import Failure
 from manage.ground.packing import plain_name
 from manage.history.log_entry import LogEntry
-from manage.history.log_window import Window, following
-from manage.history.narration import tell
-from manage.history.timeline import Happening, Kind, joined
+from manage.history.log_window import Window, entries_after
+from manage.history.narration import build_timeline
+from manage.history.timeline import Happening, Kind
+from manage.history.timeline import merge_timelines as joined
 from manage.report.masking import Masking
 
 AFTER_S = 600.0
@@ -32,7 +33,7 @@ READ_AGAIN_MAX, READ_AGAIN_BYTES = 30, 64 << 10
 """The maximum number and compressed size of scheduler inputs that are replayed because the log does not
 mention them.
 """
-SAME_DEED_S = 2.0
+SAME_CHANGE_S = 2.0
 """The time tolerance for matching a logged change that has no version number to an archived version."""
 
 
@@ -46,7 +47,7 @@ class TimelineFilter(Struct, frozen=True):
     text: str = ""
     """A search string, such as a resource, node or user name."""
 
-    def fits(self, one: Happening) -> bool:
+    def matches(self, one: Happening) -> bool:
         """Return whether an event matches the type and text filters."""
         if self.kinds and one.kind not in self.kinds:
             return False
@@ -67,10 +68,10 @@ class Story(Struct, frozen=True):
     missing: list[Missing] = field(default_factory=list)
 
 
-def story_of(archive: NodeArchive, wanted: TimelineFilter, memory: FileCache) -> Story:
+def node_timeline(archive: NodeArchive, wanted: TimelineFilter, memory: FileCache) -> Story:
     """Return the timeline of a single node. Raises Failure."""
-    window, missing = written(archive, wanted.since, wanted.until, everything=False)
-    happenings = tell(archive.node, window.entries, lambda: _after(archive, wanted.until))
+    window, missing = read_entries(archive, wanted.since, wanted.until, everything=False)
+    happenings = build_timeline(archive.node, window.entries, lambda: _after(archive, wanted.until))
     happenings += _without_log(archive, window, wanted.until, memory)
     chosen = [one for one in happenings if not wanted.kinds or one.kind in wanted.kinds]
     chosen.sort(key=lambda one: one.at)
@@ -89,7 +90,7 @@ def story_of(archive: NodeArchive, wanted: TimelineFilter, memory: FileCache) ->
 def _after(archive: NodeArchive, until: float) -> Iterator[LogEntry]:
     """Yield the readable log entries that follow the time range."""
     with suppress(OSError, Failure):
-        yield from following(archive.logs, archive.node, until, until + AFTER_S, archive.zone)
+        yield from entries_after(archive.logs, archive.node, until, until + AFTER_S, archive.zone)
 
 
 def _without_log(archive: NodeArchive, window: Window, until: float, memory: FileCache) -> Iterator[Happening]:
@@ -101,7 +102,7 @@ def _without_log(archive: NodeArchive, window: Window, until: float, memory: Fil
         if file.changed_at < until and name not in told:
             is_read = left > 0 and file.size <= READ_AGAIN_BYTES
             left -= is_read
-            words = words_of(archive, file, memory) if is_read else ""
+            words = plan_summary(archive, file, memory) if is_read else ""
             yield Happening(
                 file.changed_at, "transition", words or "Scheduler run", "", (archive.node,),
                 outcome="outcome not logged",
@@ -115,12 +116,14 @@ def _gaps(archive: NodeArchive, wanted: TimelineFilter, window: Window) -> list[
     return []
 
 
-def together(parts: Sequence[Story], wanted: TimelineFilter, missing: Iterable[Missing] = ()) -> Story:
+def merge_timelines(parts: Sequence[Story], wanted: TimelineFilter, missing: Iterable[Missing] = ()) -> Story:
     """Merge the timelines of several nodes and return the newest page."""
     since = max([wanted.since, *(part.since for part in parts if part.more)])
     told = joined(part.happenings for part in parts)
     told = _with_versions(told, all_versions(part.versions for part in parts))
-    told = sorted((one for one in told if since <= one.at < wanted.until and wanted.fits(one)), key=lambda one: -one.at)
+    told = sorted(
+        (one for one in told if since <= one.at < wanted.until and wanted.matches(one)), key=lambda one: -one.at
+    )
     more = any(part.more for part in parts)
     if len(told) > PAGE:
         # Keep simultaneous events on one page, because the next page ends before their timestamp.
@@ -139,23 +142,23 @@ def _with_versions(told: list[Happening], versions: list[Version]) -> list[Happe
     for version in reversed(versions):
         place = places.get(version.version)
         if place is None:
-            place = next((place for place, one in enumerate(found) if _is_deed(one, version)), None)
+            place = next((place for place, one in enumerate(found) if _is_same_change(one, version)), None)
         if place is None:
             found.append(_of_version(version))
         else:
             one = found[place]
             # A change is logged when it is acknowledged, which can be after its first effects.
-            at = min(one.at, version.at) if version.at > one.at - SAME_DEED_S else one.at
+            at = min(one.at, version.at) if version.at > one.at - SAME_CHANGE_S else one.at
             text = one.text if version.skipped or not version.changed else version.title
             found[place] = replace(one, at=at, text=text, version=version.version)
     return found
 
 
-def _is_deed(one: Happening, version: Version) -> bool:
+def _is_same_change(one: Happening, version: Version) -> bool:
     """Return whether a logged change without a version number corresponds to this version."""
     return (
         one.kind == "change" and not one.version and not one.level and one.program == version.program
-        and version.at - SAME_DEED_S <= one.at <= version.at + SAME_DEED_S
+        and version.at - SAME_CHANGE_S <= one.at <= version.at + SAME_CHANGE_S
     )  # fmt: skip
 
 

@@ -8,19 +8,19 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from cib.errors import CibError
-from console.actions.orders import Order, OrderKind, Tell
+from console.actions.orders import ActionDefinition, Order, ProgressCallback
 from console.actions.without_status import WithoutStatus
 from console.history.versions import Version
 from ipc import exit_codes
 from manage.actions.editing import read_copy
-from manage.actions.taking_back import contested, in_the_way, take_back, with_today_s_secrets
+from manage.actions.taking_back import conflicting_names, revert_change, undo_conflicts, with_current_secrets
 from manage.backend import Backend
 from manage.configuration.commit import commit
-from manage.configuration.versions import take_document
+from manage.configuration.versions import load_configuration_from
 from manage.ground.failure import Failure
 from manage.language.secret_values import MASK
 
-TAKE_BACK, GO_BACK = "version.take-back", "version.go-back"
+UNDO_VERSION, ROLL_BACK = "version.take-back", "version.go-back"
 """The undo and rollback actions. Their target is a version number."""
 KEPT_MAX, KEPT_CHARACTERS_MAX = 50, 32 << 20
 """Limits on the versions cached for undo. A user must open an evicted version again."""
@@ -54,7 +54,7 @@ def clashes(found: Documents, current: bytes, later: Sequence[Version]) -> list[
         return []
     before, after = _texts(found, current)
     try:
-        names = [name for clash in in_the_way(current, before, after) for name in contested(clash)]
+        names = [name for clash in undo_conflicts(current, before, after) for name in conflicting_names(clash)]
     except CibError as error:
         raise Failure(error.rc, error.text, error.details) from None
     return [InTheWay(name, [one for one in later if _is_about(one, name)]) for name in names]
@@ -68,11 +68,11 @@ def _is_about(version: Version, name: str) -> bool:
 def _texts(found: Documents, current: bytes) -> tuple[bytes, bytes]:
     before, after = found.before.encode(), found.after.encode()
     if found.masked:
-        return with_today_s_secrets(before, current), with_today_s_secrets(after, current)
+        return with_current_secrets(before, current), with_current_secrets(after, current)
     return before, after
 
 
-class Undoing:
+class RollbackActions:
     """Provides undo and rollback actions for the versions that each user has recently viewed."""
 
     def __init__(self) -> None:
@@ -88,7 +88,7 @@ class Undoing:
     def _size(self) -> int:
         return sum(len(found.before) + len(found.after) for found, _ in self._known.values())
 
-    def kind(self, order: Order, user: str) -> OrderKind:
+    def kind(self, order: Order, user: str) -> ActionDefinition:
         """Return the definition of an undo or rollback.
 
         Raise Failure unless the user has recently viewed the version.
@@ -98,10 +98,10 @@ class Undoing:
             text = f"review version '{order.name}' first, at /history/versions/{order.name}"
             raise Failure(exit_codes.NO_SUCH, text)
         found, later = known
-        return _taking_back(found) if order.action == TAKE_BACK else _going_back(found, later)
+        return _undo_action(found) if order.action == UNDO_VERSION else _rollback_action(found, later)
 
 
-def _taking_back(found: Documents) -> OrderKind:
+def _undo_action(found: Documents) -> ActionDefinition:
     version = found.version
     if not found.before:
         text = f"cannot undo version {version.version}: the previous configuration is no longer archived"
@@ -113,27 +113,27 @@ def _taking_back(found: Documents) -> OrderKind:
         )
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text, ("Undo the change in the console of that node.",))
 
-    def work(backend: Backend, order: Order, tell: Tell) -> None:
+    def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
         backend = WithoutStatus(backend)
-        take_back(backend, *_texts(found, backend.read()))
+        revert_change(backend, *_texts(found, backend.read()))
         if version.skipped:
             tell(f"This undoes all changes between versions {version.followed} and {version.version}.")
 
     about = ", ".join(version.changed[:3]) or "the change"
-    return OrderKind("Undo this change", f"Undo: {about} (version {{}})", "", work)
+    return ActionDefinition("Undo this change", f"Undo: {about} (version {{}})", "", work)
 
 
-def _going_back(found: Documents, later: Sequence[Version]) -> OrderKind:
-    def work(backend: Backend, order: Order, tell: Tell) -> None:
+def _rollback_action(found: Documents, later: Sequence[Version]) -> ActionDefinition:
+    def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
         backend = WithoutStatus(backend)
         data = found.after.encode()
         if found.masked:
-            data = with_today_s_secrets(data, backend.read())
+            data = with_current_secrets(data, backend.read())
             if f'"{MASK}"'.encode() in data:
                 text = "this version contains old passwords: roll back in the console of the node that archived it"
                 raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
         copy = read_copy(backend)
-        take_document(copy, data, f"version {found.version.version}")
+        load_configuration_from(copy, data, f"version {found.version.version}")
         commit(copy, backend)
         for one in later[:NAMED_MAX]:
             who = f" by {one.user}" if one.user else ""
@@ -141,4 +141,4 @@ def _going_back(found: Documents, later: Sequence[Version]) -> OrderKind:
         if len(later) > NAMED_MAX:
             tell(f"And {len(later) - NAMED_MAX} more.")
 
-    return OrderKind("Roll back to this version", "Roll back to version {}", "", work)
+    return ActionDefinition("Roll back to this version", "Roll back to version {}", "", work)

@@ -16,9 +16,15 @@ from ipc import exit_codes
 from ipc.digits import is_number
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
-from manage.history.commits import KeptVersion, configuration_in, head_in, kept_versions_in, words_between
-from manage.history.kept_file import KeptFile
-from manage.status.change_words import may_undo
+from manage.history.commits import (
+    ArchivedVersion,
+    archived_versions_in,
+    changes_between,
+    configuration_in,
+    read_cib_header,
+)
+from manage.history.kept_file import StoredFile
+from manage.status.change_words import labels_that_may_undo
 
 READ_BYTES_MAX = 8 << 20
 """The amount of uncached data compared per request, starting with the newest versions."""
@@ -79,16 +85,16 @@ def number_of(version: str) -> tuple[int, int]:
     return epochs[0], epochs[1] if len(epochs) > 1 else 0
 
 
-def kept(archive: NodeArchive, memory: FileCache) -> list[KeptVersion]:
+def archived_versions(archive: NodeArchive, memory: FileCache) -> list[ArchivedVersion]:
     """Return a node's archived versions, newest first, skipping unreadable files. Raises Failure."""
     heads = []
     for file in archive.versions:
         try:
-            heads.append((file, memory.of(("head", stamp(archive.node, file)), partial(head_in, file))))
+            heads.append((file, memory.get(("head", stamp(archive.node, file)), partial(read_cib_header, file))))
         except Failure as error:
             if error.rc not in (exit_codes.NO_INPUT, exit_codes.DATA_ERROR, exit_codes.NO_SUCH):
                 raise
-    return kept_versions_in(heads, archive.zone)
+    return archived_versions_in(heads, archive.zone)
 
 
 def versions_of(
@@ -96,56 +102,56 @@ def versions_of(
 ) -> list[Version]:
     """Return a node's configuration versions in a time range. Raises Failure."""
     found, left = list[Version](), READ_BYTES_MAX
-    for each in kept(archive, memory):
+    for each in archived_versions(archive, memory):
         if since <= each.at < until:
-            key = _name_of(archive, each)
-            is_known = each.before is None or memory.knows(key)
+            key = _cache_key(archive, each)
+            is_known = each.before is None or memory.contains(key)
             is_read = is_known or left > 0
             left -= 0 if is_known else each.file.size
-            found.append(told(archive, each, memory, is_read=is_read))
+            found.append(describe_version(archive, each, memory, is_read=is_read))
     return found
 
 
-def told(archive: NodeArchive, one: KeptVersion, memory: FileCache, *, is_read: bool = True) -> Version:
+def describe_version(archive: NodeArchive, one: ArchivedVersion, memory: FileCache, *, is_read: bool = True) -> Version:
     """Describe an archived version. Its changes are computed only if `is_read` is true."""
-    head, changed = one.head, _words(archive, one, memory) if is_read else ()
+    head, changed = one.head, _change_descriptions(archive, one, memory) if is_read else ()
     return Version(
         head.version, one.at, changed, one.followed, head.user, head.client, head.origin, (archive.node,), not is_read
     )
 
 
-def _name_of(archive: NodeArchive, one: KeptVersion) -> Hashable:
+def _cache_key(archive: NodeArchive, one: ArchivedVersion) -> Hashable:
     """Return the cache key for a version's list of changes."""
     return "words", stamp(archive.node, one.file), stamp(archive.node, one.before) if one.before is not None else None
 
 
-def _words(archive: NodeArchive, one: KeptVersion, memory: FileCache) -> tuple[str, ...]:
+def _change_descriptions(archive: NodeArchive, one: ArchivedVersion, memory: FileCache) -> tuple[str, ...]:
     before = one.before
     if before is None:
         return ()
 
     def compare() -> tuple[str, ...]:
         try:
-            return words_between(configuration(archive, before, memory), configuration(archive, one.file, memory))
+            return changes_between(configuration(archive, before, memory), configuration(archive, one.file, memory))
         except (Failure, CibError):
             return ()  # One file is damaged, which the version's page reports.
 
-    return memory.of(_name_of(archive, one), compare)
+    return memory.get(_cache_key(archive, one), compare)
 
 
-def configuration(archive: NodeArchive, file: KeptFile, memory: FileCache) -> Document:
+def configuration(archive: NodeArchive, file: StoredFile, memory: FileCache) -> Document:
     """Load an archived CIB without its status. The result is cached and must not be modified. Raises Failure."""
     return memory.large(("configuration", stamp(archive.node, file)), lambda: configuration_in(file))
 
 
-def makers(deeds: Iterable[str], versions: Sequence[Version]) -> dict[str, Version]:
+def introducing_versions(deeds: Iterable[str], versions: Sequence[Version]) -> dict[str, Version]:
     """Map each change in `deeds` to the version that introduced it, where that is certain.
 
     `versions` is sorted newest first.
     """
     found = {}
     for deed in deeds:
-        telling = {deed, *may_undo(deed)}
+        telling = {deed, *labels_that_may_undo(deed)}
         last = next((one for one in versions if one.unread or not telling.isdisjoint(one.changed)), None)
         if last is not None and deed in last.changed and not last.skipped:
             found[deed] = last
@@ -185,7 +191,7 @@ def covering(versions: Iterable[Version], name: str) -> Version:
     raise Failure(exit_codes.NO_SUCH, f"no node has archived configuration version '{name}'{near}")
 
 
-def find(versions: Iterable[KeptVersion], name: str, node: str) -> KeptVersion:
+def find(versions: Iterable[ArchivedVersion], name: str, node: str) -> ArchivedVersion:
     """Return the named version from a node's archive. Raises Failure."""
     known = list(versions)
     found = next((each for each in known if each.head.version == name), None)

@@ -14,8 +14,8 @@ import socket
 import sys
 from contextlib import suppress
 
-from console.privileged.process import PrivilegedProcess, say
-from console.privileged.serving import Serving, path_of, peer_of, proxy_of
+from console.privileged.process import PrivilegedProcess, log_note
+from console.privileged.serving import WebSettings, path_of, peer_of, proxy_of
 from crmd.remote_access.files import UnusableFile
 from ipc.directories import NodeDirectories
 from ipc.note import Note
@@ -58,7 +58,7 @@ def main(arguments: list[str] | None = None) -> int:
         account = pwd.getpwnam(user) if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
         listener = _listen(options.address, options.port)
         reached = options.behind or "", options.at or "", dict(options.peer)
-        serving = Serving(account.pw_uid, account.pw_gid, options.node, *reached)
+        serving = WebSettings(account.pw_uid, account.pw_gid, options.node, *reached)
         privileged = PrivilegedProcess(NodeDirectories.from_environment(), listener, serving)
     except KeyError:
         return _refuse(
@@ -89,7 +89,7 @@ def _listen(address: str, port: int) -> socket.socket:
 
 
 def _refuse(text: str) -> int:
-    say(Note("error", "console.not_started", text))
+    log_note(Note("error", "console.not_started", text))
     return 1
 
 

@@ -15,7 +15,7 @@ TOKEN_ID = 8
 """The length of the digest prefix that identifies a token."""
 
 
-class TokenOf(Struct, frozen=True):
+class TokenInfo(Struct, frozen=True):
     """The public details of an API token. Times are in seconds since the epoch."""
 
     id: str
@@ -30,7 +30,7 @@ class Person(Struct, frozen=True):
     name: str
     password: bool
     certificates: int
-    tokens: list[TokenOf]
+    tokens: list[TokenInfo]
 
 
 class ActiveLogin(Struct, frozen=True):
@@ -66,7 +66,7 @@ class AccessRegister(Struct, frozen=True):
     certificate: Certificate | None = None
 
 
-class Presence:
+class SessionTracker:
     """Tracks the sessions that this node has seen."""
 
     def __init__(self) -> None:
@@ -99,7 +99,9 @@ class Presence:
         return [each for each in reversed(self._logins.values()) if each.seen > oldest]
 
 
-def register_of(users: RemoteUsers, presence: Presence, certificate: Certificate | None, user: str) -> AccessRegister:
+def register_of(
+    users: RemoteUsers, presence: SessionTracker, certificate: Certificate | None, user: str
+) -> AccessRegister:
     """Return the credentials and sessions of `user`, or of all users if `user` is empty."""
     people = [_person(users, name) for name in users.names() if user in ("", name)]
     return AccessRegister(
@@ -109,7 +111,7 @@ def register_of(users: RemoteUsers, presence: Presence, certificate: Certificate
 
 def _person(users: RemoteUsers, name: str) -> Person:
     tokens = [
-        TokenOf(digest[:TOKEN_ID], token.made, token.ends, token.looks_only)
+        TokenInfo(digest[:TOKEN_ID], token.made, token.ends, token.looks_only)
         for digest, token in users.tokens.items()
         if token.user == name
     ]

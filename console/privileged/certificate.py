@@ -14,7 +14,7 @@ from cib.tree.xml import parse_xml
 from crmd.remote_access.files import CA, CA_KEY, OWN_CA, UnusableFile, read_private
 from ipc.modes import confine, make_directory
 from ipc.whole_files import replace_file
-from manage.certificates import NotSigned, issue_for_browsers, make_ca, names_in
+from manage.certificates import InvalidCertificate, issue_for_browsers, make_ca, names_in
 from manage.configuration.addresses_check import virtual_ips
 
 OWN = "console.pem"
@@ -28,7 +28,7 @@ def names_of_node(node: str) -> list[str]:
     """Return this node's host names and current IP addresses."""
     with IPRoute() as routes:
         found = [message.get_attr("IFA_ADDRESS") for message in routes.get_addr()]
-    addresses = sorted({address for address in found if not _is_of_link(address)}, key=_order)
+    addresses = sorted({address for address in found if not _is_link_local(address)}, key=_order)
     return list(dict.fromkeys([socket.gethostname(), node, "localhost", *addresses]))
 
 
@@ -38,7 +38,7 @@ def configured_addresses(cib_directory: Path) -> list[str]:
         found = virtual_ips(parse_xml((cib_directory / DOCUMENT).read_bytes()))
     except (OSError, CibError):
         return []
-    return sorted((address for address in found if not _is_of_link(address)), key=_order)
+    return sorted((address for address in found if not _is_link_local(address)), key=_order)
 
 
 def _order(address: str) -> tuple[bool, int, int]:
@@ -47,16 +47,16 @@ def _order(address: str) -> tuple[bool, int, int]:
     return (found.is_loopback, found.version, int(found))
 
 
-def _is_of_link(address: str) -> bool:
+def _is_link_local(address: str) -> bool:
     return ip_address(address).is_link_local
 
 
 def certificate(own: Path, made: Path, authority: Path, names: list[str]) -> bytes:
     """Return the PEM key and chain for browsers: `own` if it exists, otherwise a generated one. Raises UnusableFile."""
-    return read_private(own) if own.exists() else made_certificate(made, authority, names)
+    return read_private(own) if own.exists() else generated_certificate(made, authority, names)
 
 
-def made_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
+def generated_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
     """Return this node's certificate from the cluster's CA, issuing a new one if necessary.
 
     `authority` is the CA's directory. The CA is created if it is missing. Raises UnusableFile.
@@ -70,7 +70,7 @@ def made_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
             known = issue_for_browsers(ca, key, list(dict.fromkeys([*names, *before]))[:NAMES_MAX])
             make_directory(made.parent, 0o750)
             replace_file(made, known, 0o600)
-    except NotSigned as error:
+    except InvalidCertificate as error:
         raise UnusableFile(f"cannot sign a certificate with {authority / CA_KEY}: {error}") from None
     except OSError as error:
         raise UnusableFile(f"cannot write {made}: {error.strerror}") from None

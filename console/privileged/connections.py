@@ -73,7 +73,7 @@ class Connections:
         connected = await asyncio.to_thread(self._connect, session.user, address)
         if session.looks_only:
             controller, (ours, connected) = connected, socket.socketpair()
-            task = asyncio.create_task(pass_reading(ours, controller))
+            task = asyncio.create_task(proxy_read_only(ours, controller))
             self._passing.add(task)
             task.add_done_callback(self._passing.discard)
         self._given.append((session, connected))
@@ -103,7 +103,7 @@ class Connections:
         connected.settimeout(None)
         return connected
 
-    def look(self, may_stay: Callable[[LoginSession], bool]) -> None:
+    def prune(self, may_stay: Callable[[LoginSession], bool]) -> None:
         """Shut down the connections of invalid sessions, and drop closed connections."""
         for session, connected in self._given:
             if not may_stay(session):
@@ -139,7 +139,7 @@ def _is_over(connected: socket.socket) -> bool:
 _REFUSED = "this session is read-only"
 
 
-async def pass_reading(outside: socket.socket, controller: socket.socket) -> None:
+async def proxy_read_only(outside: socket.socket, controller: socket.socket) -> None:
     """Forward read requests to the controller and reject all others.
 
     Close both sockets when either side disconnects.

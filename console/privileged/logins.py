@@ -31,7 +31,7 @@ _TOKEN = "token "
 """The prefix of the `proof` of a session that began with an API token. The token's digest follows."""
 
 
-class People:
+class SessionManager:
     """Manages sessions and one-time codes. `directory` holds the user file and the signing key."""
 
     def __init__(self, directory: Path) -> None:
@@ -50,18 +50,18 @@ class People:
 
         If the file is missing there are none, but root can still use a one-time code.
         """
-        self._look_at_files()
+        self._reload_files()
         return self._users
 
     def make_key(self) -> None:
         """Create the signing key if it is missing or readable by other users."""
-        self._look_at_files()
+        self._reload_files()
         if not self._key:
             self._key = secrets.token_bytes(KEY_BYTES)
             (self._directory / SESSIONS).unlink(missing_ok=True)
             replace_file(self._directory / SESSIONS, self._key, 0o600)
 
-    def new_word(self, now: int) -> str:
+    def new_login_code(self, now: int) -> str:
         """Return a one-time code that logs in as root within WORD_S seconds."""
         word = secrets.token_urlsafe(18)
         self._words = dict([*self._words.items(), (word, now + WORD_S)][-WORDS_MAX:])
@@ -98,23 +98,23 @@ class People:
             return None
         return sign(msgspec.structs.replace(session, looks_only=looks_only), self._key)
 
-    def holds(self, token: str, now: int) -> LoginSession | None:
+    def validate(self, token: str, now: int) -> LoginSession | None:
         """Return the session in a signed token if it is still valid."""
-        self._look_at_files()
+        self._reload_files()
         session = read(token, self._key, now) if self._key else None
-        return session if session is not None and self._is_in(session) else None
+        return session if session is not None and self._is_valid(session) else None
 
-    def has_left(self, token: str, now: int) -> bool:
+    def is_revoked(self, token: str, now: int) -> bool:
         """Return whether an unexpired session has been revoked."""
         session = read(token, self._key, now) if self._key else None
         return session is not None and session.id in self._left
 
-    def longer(self, session: LoginSession, now: int) -> str:
+    def renew(self, session: LoginSession, now: int) -> str:
         """Return a renewed session token if renewal is due, otherwise an empty string."""
         later = renewed(session, now)
         return sign(later, self._key) if later is not None else ""
 
-    def leave(self, session: str, now: int) -> None:
+    def revoke_session(self, session: str, now: int) -> None:
         """Revoke a session on this node. Revocations are kept only in memory."""
         self._left = {each: end for each, end in self._left.items() if end > now} | {session: now + VALID_S}
         for old in list(self._left)[:-LEFT_MAX]:
@@ -137,14 +137,14 @@ class People:
 
     def may_stay(self, session: LoginSession) -> bool:
         """Return whether a session's open connections may remain open."""
-        self._look_at_files()
-        return self._is_in(session)
+        self._reload_files()
+        return self._is_valid(session)
 
     def _begin(self, user: str, proof: str, now: int, looks_only: bool) -> str:
         self.make_key()
         return sign(LoginSession(user, proof, secrets.token_urlsafe(9), now, now + VALID_S, now, looks_only), self._key)
 
-    def _is_in(self, session: LoginSession) -> bool:
+    def _is_valid(self, session: LoginSession) -> bool:
         if session.id in self._left:
             return False
         if session.proof == _WORD:
@@ -155,7 +155,7 @@ class People:
         password = self._users.passwords.get(session.user)
         return password is not None and secrets.compare_digest(_proof(password), session.proof)
 
-    def _look_at_files(self) -> None:
+    def _reload_files(self) -> None:
         """Reload the users and the signing key if their files have changed."""
         now = [_stamp_of(self._directory / name) for name in (USERS, SESSIONS)]
         if now == self._stamp:

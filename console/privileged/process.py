@@ -17,11 +17,18 @@ from pathlib import Path
 import msgspec
 
 from console.privileged.accounts import Certificate
-from console.privileged.certificate import MADE, OWN, certificate, configured_addresses, made_certificate, names_of_node
+from console.privileged.certificate import (
+    MADE,
+    OWN,
+    certificate,
+    configured_addresses,
+    generated_certificate,
+    names_of_node,
+)
 from console.privileged.connections import Connections
-from console.privileged.logins import People
-from console.privileged.questions import SocketQuestions
-from console.privileged.serving import Handed, Serving
+from console.privileged.logins import SessionManager
+from console.privileged.questions import RequestHandler
+from console.privileged.serving import InheritedDescriptors, WebSettings
 from crmd.remote_access.files import UnusableFile
 from ipc.credentials import peer_credentials
 from ipc.directories import NodeDirectories
@@ -29,9 +36,9 @@ from ipc.modes import make_directory
 from ipc.module_command import module_command
 from ipc.note import Note, render
 from ipc.unix import Listener
-from manage.certificates import NotSigned, fingerprint, names_and_end
+from manage.certificates import InvalidCertificate, fingerprint, names_and_expiry
 
-LOOK_S = 2.0
+PRUNE_INTERVAL_S = 2.0
 """The interval between checks for connections whose session has ended."""
 CERTIFICATE_S = 60.0
 """The interval between checks for a changed or expiring certificate."""
@@ -43,14 +50,16 @@ _SERVICE = "console.service"
 class PrivilegedProcess:
     """Owns the listening socket, the certificate and the web process."""
 
-    def __init__(self, directories: NodeDirectories, listener: socket.socket, serving: Serving) -> None:
+    def __init__(self, directories: NodeDirectories, listener: socket.socket, serving: WebSettings) -> None:
         """Load or create the keys and open the control socket. Raises UnusableFile or OSError."""
         self._directories = directories
         self._listener = listener
         self._serving = serving
-        self._people = People(directories.remote)
+        self._people = SessionManager(directories.remote)
         self._connections = Connections(directories.crmd_socket)
-        self._questions = SocketQuestions(self._people, self._connections, directories, say, self._shown)
+        self._questions = RequestHandler(
+            self._people, self._connections, directories, log_note, self._certificate_details
+        )
         self._names = names_of_node(self._serving.node)
         self._trouble = ""
         """The last logged error about the certificate for other nodes."""
@@ -71,17 +80,19 @@ class PrivilegedProcess:
             names = list(dict.fromkeys([*self._names, *configured_addresses(places.cib)]))
         pem = certificate(places.config / OWN, places.state / MADE, places.remote, names)
         try:
-            return pem, made_certificate(places.state / MADE, places.remote, names)
+            return pem, generated_certificate(places.state / MADE, places.remote, names)
         except UnusableFile as error:  # Only requests from other nodes depend on this certificate.
             if str(error) != self._trouble:
-                say(Note("warning", "console.certificate", f"Other nodes cannot authenticate this console: {error}"))
+                log_note(
+                    Note("warning", "console.certificate", f"Other nodes cannot authenticate this console: {error}")
+                )
             self._trouble = str(error)
             return pem, pem
 
     async def run(self) -> None:
         """Run and restart the web process until cancelled."""
-        await tell(self._local, self._about, lambda: self._people.new_word(int(time.time())))
-        looking = asyncio.create_task(self._look())
+        await serve_control_socket(self._local, self._about, lambda: self._people.new_login_code(int(time.time())))
+        looking = asyncio.create_task(self._prune_connections())
         try:
             while True:
                 await self._serve()
@@ -96,31 +107,33 @@ class PrivilegedProcess:
         hosts = [f"[{name}]" if ":" in name else name for name in self._names if name != "localhost"]
         return Console([f"https://{host}:{port}" for host in hosts], fingerprint(self._pem))
 
-    def _shown(self) -> Certificate | None:
+    def _certificate_details(self) -> Certificate | None:
         """Return the details of the current certificate for display."""
         try:
-            names, ends = names_and_end(self._pem)
+            names, ends = names_and_expiry(self._pem)
             own = (self._directories.config / OWN).exists()
             return Certificate(names, ends, fingerprint(self._pem), own)
-        except NotSigned:
+        except InvalidCertificate:
             return None
 
-    async def _look(self) -> None:
+    async def _prune_connections(self) -> None:
         while True:
-            await asyncio.sleep(LOOK_S)
-            self._connections.look(self._people.may_stay)
+            await asyncio.sleep(PRUNE_INTERVAL_S)
+            self._connections.prune(self._people.may_stay)
 
     async def _serve(self) -> None:
         """Run one web process until it exits, closes its channel or needs a new certificate."""
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with ours:
             with theirs, _in_memory(self._pem) as pem, _in_memory(self._pem_for_nodes) as other:
-                process = await self._start(Handed(theirs.fileno(), self._listener.fileno(), pem, other, self._memory))
+                process = await self._start(
+                    InheritedDescriptors(theirs.fileno(), self._listener.fileno(), pem, other, self._memory)
+                )
             work = [asyncio.create_task(self._questions.answer(ours)), asyncio.create_task(process.wait())]
             try:
                 while not await asyncio.to_thread(self._needs_other_certificate):
                     if (await asyncio.wait(work, timeout=CERTIFICATE_S, return_when=asyncio.FIRST_COMPLETED))[0]:
-                        say(Note("error", "console.ended", "The console's web process exited; restarting it"))
+                        log_note(Note("error", "console.ended", "The console's web process exited; restarting it"))
                         break
             finally:
                 work[0].cancel()
@@ -128,7 +141,7 @@ class PrivilegedProcess:
                     process.terminate()
                 await process.wait()
 
-    async def _start(self, handed: Handed) -> asyncio.subprocess.Process:
+    async def _start(self, handed: InheritedDescriptors) -> asyncio.subprocess.Process:
         """Start the web process with only these descriptors. It drops privileges before reading any network input."""
         command, environment = module_command(_SERVICE)
         return await asyncio.create_subprocess_exec(
@@ -143,9 +156,9 @@ class PrivilegedProcess:
             self._names = names_of_node(self._serving.node)
             pem, for_nodes = self._certificates()
             shown = fingerprint(pem)
-            covered, _ = names_and_end(pem)
-        except (UnusableFile, NotSigned, OSError) as error:
-            say(
+            covered, _ = names_and_expiry(pem)
+        except (UnusableFile, InvalidCertificate, OSError) as error:
+            log_note(
                 Note(
                     "error",
                     "console.certificate",
@@ -156,7 +169,7 @@ class PrivilegedProcess:
         is_other = (pem, for_nodes) != (self._pem, self._pem_for_nodes)
         if is_other:
             text = f"Restarting the console to load a new certificate for {', '.join(covered) or 'this node'}"
-            say(Note("notice", "console.certificate_changed", text, {"fingerprint": shown}))
+            log_note(Note("notice", "console.certificate_changed", text, {"fingerprint": shown}))
         self._pem, self._pem_for_nodes = pem, for_nodes
         return is_other
 
@@ -173,7 +186,7 @@ def _in_memory(pem: bytes) -> Iterator[int]:
         os.close(descriptor)
 
 
-def say(note: Note) -> None:
+def log_note(note: Note) -> None:
     """Write a line to the journal."""
     sys.stderr.write(f"{render(note)}\n")
     sys.stderr.flush()
@@ -194,7 +207,9 @@ class Console(msgspec.Struct, frozen=True):
     """The one-time login code, to be appended to /enter/."""
 
 
-async def tell(listener: socket.socket, console: Callable[[], Console], new_word: Callable[[], str]) -> Listener:
+async def serve_control_socket(
+    listener: socket.socket, console: Callable[[], Console], new_word: Callable[[], str]
+) -> Listener:
     """Start serving `status` and `open` requests on the control socket."""
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -13,7 +13,7 @@ import msgspec
 
 from console.privileged.accounts import Certificate
 from console.privileged.connections import Connections
-from console.privileged.logins import People
+from console.privileged.logins import SessionManager
 from console.privileged.messages import (
     BYTES_MAX,
     Answer,
@@ -28,11 +28,11 @@ from console.privileged.messages import (
     Refused,
     UseToken,
 )
-from console.privileged.session_answers import SessionAnswers
+from console.privileged.session_answers import SessionRequestHandler
 from crmd.remote_access.files import CA
 from crmd.remote_access.limits import AddressLimits, block_of
 from crmd.remote_access.session import WRONG_LOGIN_PAUSE_S, PasswordCheck
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.decoding import msgpack_decoder
 from ipc.directories import NodeDirectories
 from ipc.note import Level, Note
@@ -46,12 +46,12 @@ _USED = "This login link has expired or was already used"
 _OLD_TOKEN = "Invalid token: it has expired or was revoked, or its user was deleted"
 
 
-class SocketQuestions:
+class RequestHandler:
     """Dispatches the web process's requests and rate-limits logins."""
 
     def __init__(
         self,
-        people: People,
+        people: SessionManager,
         connections: Connections,
         directories: NodeDirectories,
         note: Callable[[Note], None],
@@ -59,9 +59,9 @@ class SocketQuestions:
     ) -> None:
         self._people, self._connections = people, connections
         self._authority = directories.remote / CA
-        self._known = SessionAnswers(people, connections, directories, note, certificate)
+        self._known = SessionRequestHandler(people, connections, directories, note, certificate)
         self._note = note
-        self._counted = CountedNotes(note)
+        self._counted = RateLimitedLog(note)
         self._check = PasswordCheck(os.urandom(32))
         self._limits = AddressLimits()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -74,7 +74,7 @@ class SocketQuestions:
             try:
                 question = _decode_question(data)
             except msgspec.DecodeError as error:
-                self._say("error", "console.nonsense", f"The console's web process sent a malformed request: {error}")
+                self._log("error", "console.nonsense", f"The console's web process sent a malformed request: {error}")
                 return
             if len(self._tasks) >= QUESTIONS_MAX:
                 _send(channel, Refused(question.id, "Too many concurrent requests: try again", "wait", 1), None)
@@ -124,7 +124,7 @@ class SocketQuestions:
         self._attempt(asked.address)
         if not await self._check.matches(self._people.users, asked.user, asked.password):
             user = asked.user[:64]
-            self._say("warning", "console.refused", "a login was refused", user=user, address=asked.address)
+            self._log("warning", "console.refused", "a login was refused", user=user, address=asked.address)
             await asyncio.sleep(WRONG_LOGIN_PAUSE_S)
             return Refused(asked.id, _WRONG)
         token = self._people.log_in(asked.user, now, looks_only=asked.looks_only)
@@ -137,23 +137,23 @@ class SocketQuestions:
         would lock out other users at its address.
         """
         token = self._people.use_token(asked.secret, now)
-        session = self._people.holds(token, now) if token is not None else None
+        session = self._people.validate(token, now) if token is not None else None
         if token is None or session is None:
             text = f"Rejected an invalid API token from {asked.address}"
-            self._counted.tell(_block(asked.address), Note("warning", "console.refused", text))
+            self._counted.log(_block(asked.address), Note("warning", "console.refused", text))
             return Refused(asked.id, _OLD_TOKEN)
         text = f"{session.user} logged in with an API token"
-        self._say("notice", "console.logged_in", text, session=session.id, address=asked.address)
+        self._log("notice", "console.logged_in", text, session=session.id, address=asked.address)
         return self._known.logged_in(asked.id, session, token, asked.address)
 
     def _logged_in(self, number: int, token: str, address: str, now: int) -> LoggedIn | Refused:
-        session = self._people.holds(token, now)
+        session = self._people.validate(token, now)
         if session is None:  # The user file has just changed.
             return Refused(number, _WRONG)
         self._limits.logged_in(_block(address), session.user)
         self._limits.logged_out(session.user)  # The per-user connection limit does not apply to console sessions.
         text = f"{session.user} logged in"
-        self._say("notice", "console.logged_in", text, session=session.id, address=address)
+        self._log("notice", "console.logged_in", text, session=session.id, address=address)
         return self._known.logged_in(number, session, token, address)
 
     def _attempt(self, address: str) -> None:
@@ -164,7 +164,7 @@ class SocketQuestions:
         wait_ms = self._limits.wait_ms(_block(address), _now_ms())
         return wait_ms // 1000 + 1 if wait_ms else 0
 
-    def _say(self, level: Level, event: str, text: str, **fields: str) -> None:
+    def _log(self, level: Level, event: str, text: str, **fields: str) -> None:
         self._note(Note(level, event, text, dict(fields)))
 
 

@@ -10,7 +10,7 @@ import msgspec
 _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
 
 
-class Handed(msgspec.Struct, frozen=True):
+class InheritedDescriptors(msgspec.Struct, frozen=True):
     """The file descriptors that the web process inherits."""
 
     channel: int
@@ -23,7 +23,7 @@ class Handed(msgspec.Struct, frozen=True):
     """An anonymous in-memory file that preserves jobs across restarts of the web process."""
 
 
-class Serving(msgspec.Struct, frozen=True):
+class WebSettings(msgspec.Struct, frozen=True):
     """The account and network settings of the web process."""
 
     uid: int

@@ -14,9 +14,9 @@ from cib.disk.files import Files
 from cib.disk.journal import Journal
 from cib.document import Document
 from cib.errors import CibError
-from console.privileged.accounts import Certificate, Presence, register_of
+from console.privileged.accounts import Certificate, SessionTracker, register_of
 from console.privileged.connections import Connections
-from console.privileged.logins import People, is_of_token
+from console.privileged.logins import SessionManager, is_of_token
 from console.privileged.messages import (
     Answer,
     AskRegister,
@@ -41,29 +41,29 @@ from ipc.directories import NodeDirectories
 from ipc.note import Note
 
 Question = Check | Switch | LogOut | Connect | Read | AskRegister | End
-Told = tuple[Answer, int | None]
+ReplyWithDescriptor = tuple[Answer, int | None]
 """A reply and the file descriptor to send with it, if any."""
 NO_SESSION = "You are not logged in"
 _FIXED = "The read-only setting of an API token cannot be changed"
 _HIDDEN = "logs and archived configurations require read access to the whole CIB"
 _LOOKS_ONLY = "this session is read-only"
-_NOT_HIS = "revoking another user's session or token requires write access to the ACLs"
+_NOT_OWNER = "revoking another user's session or token requires write access to the ACLs"
 _NO_CIB = "cannot check your permissions: this node has no readable CIB"
 
 
-class SessionAnswers:
+class SessionRequestHandler:
     """Authorises and performs requests on behalf of logged-in users."""
 
     def __init__(
         self,
-        people: People,
+        people: SessionManager,
         connections: Connections,
         directories: NodeDirectories,
         note: Callable[[Note], None],
         certificate: Callable[[], Certificate | None],
     ) -> None:
         self._people, self._connections, self._note, self._certificate = people, connections, note, certificate
-        self._library, self._rights, self._presence = RootFiles(directories), ReadRights(directories), Presence()
+        self._library, self._rights, self._presence = RootFiles(directories), ReadRights(directories), SessionTracker()
 
     def logged_in(self, number: int, session: LoginSession, token: str, address: str = "") -> LoggedIn:
         """Record activity in a session and return its LoggedIn reply."""
@@ -71,14 +71,16 @@ class SessionAnswers:
         self._presence.note(session, program=program, address=address)
         return LoggedIn(number, session.user, token, session.began, session.looks_only, program, session.id)
 
-    async def answer(self, asked: Question, now: int) -> Told:
+    async def answer(self, asked: Question, now: int) -> ReplyWithDescriptor:
         """Validate the session, then perform the request."""
-        session = self._people.holds(asked.token, now)
+        session = self._people.validate(asked.token, now)
         if session is None:
-            return Refused(asked.id, NO_SESSION, "ended" if self._people.has_left(asked.token, now) else "login"), None
+            return Refused(
+                asked.id, NO_SESSION, "ended" if self._people.is_revoked(asked.token, now) else "login"
+            ), None
         match asked:
             case Check():
-                return self.logged_in(asked.id, session, self._people.longer(session, now)), None
+                return self.logged_in(asked.id, session, self._people.renew(session, now)), None
             case Switch():
                 return self._switch(asked, session), None
             case LogOut():
@@ -103,7 +105,7 @@ class SessionAnswers:
             return Refused(asked.id, _FIXED, "rights")
         return self.logged_in(asked.id, msgspec.structs.replace(session, looks_only=asked.looks_only), token)
 
-    async def _connect(self, asked: Connect, session: LoginSession) -> Told:
+    async def _connect(self, asked: Connect, session: LoginSession) -> ReplyWithDescriptor:
         self._presence.note(session, program=is_of_token(session), address=asked.address)
         try:
             connected = await self._connections.make(session, asked.address)
@@ -111,7 +113,7 @@ class SessionAnswers:
             return Refused(asked.id, error.text, "cluster"), None
         return Connected(asked.id), connected.fileno()
 
-    async def _read(self, asked: Read, session: LoginSession) -> Told:
+    async def _read(self, asked: Read, session: LoginSession) -> ReplyWithDescriptor:
         try:
             if not await asyncio.to_thread(self._rights.reads_all, session.user):
                 return Refused(asked.id, _HIDDEN, "rights"), None
@@ -137,7 +139,7 @@ class SessionAnswers:
         of_session = asked.kind == "session"
         owner = self._presence.user_of(asked.name) if of_session else self._people.owner_of_token(asked.name)
         if owner != session.user and not await self._manages(session.user):
-            return Refused(asked.id, _NOT_HIS, "rights")
+            return Refused(asked.id, _NOT_OWNER, "rights")
         if of_session:  # Revoke unknown sessions too, because they may reach this node later.
             self._end_session(asked.name, owner or "another user", now, by=session.user)
             return Ended(asked.id)
@@ -152,7 +154,7 @@ class SessionAnswers:
         return Ended(asked.id)
 
     def _end_session(self, name: str, owner: str, now: int, by: str = "") -> None:
-        self._people.leave(name, now)
+        self._people.revoke_session(name, now)
         self._presence.forget(name)
         text = f"{owner} logged out" if by in ("", owner) else f"{by} logged {owner} out"
         self._note(Note("notice", "console.logged_out", text, {"session": name}))
@@ -185,25 +187,25 @@ class ReadRights:
 
     def reads_all(self, user: str) -> bool:
         """Return whether a user may read the whole CIB. Raises `Unknown`."""
-        return self._of(user).reads_all
+        return self._permissions(user).reads_all
 
     def manages(self, user: str) -> bool:
         """Return whether a user may change the ACLs. Raises `Unknown`."""
-        return self._of(user).manages
+        return self._permissions(user).manages
 
-    def _of(self, user: str) -> _Allowed:
+    def _permissions(self, user: str) -> _Allowed:
         if user in EXEMPT:
             return _Allowed(reads_all=True, manages=True)
         now = time.monotonic()
         self._told = {name: told for name, told in self._told.items() if told[0] > now}
         if user not in self._told:
             subject = Subject(user, groups_of(user))
-            found = [_allowed(each, subject) for each in self._in_force()]
+            found = [_allowed(each, subject) for each in self._current_cibs()]
             allowed = _Allowed(all(each.reads_all for each in found), all(each.manages for each in found))
             self._told[user] = (now + HOLDS_S, allowed)
         return self._told[user][1]
 
-    def _in_force(self) -> Iterator[Document]:
+    def _current_cibs(self) -> Iterator[Document]:
         """Yield the live CIB or, if the cluster is down, every copy on disk that could be the newest.
 
         Raises `Unknown`.

@@ -15,12 +15,12 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.answers.access import AccessScreen, members, named_by_lists, rights, who
+from console.answers.access import AccessScreen, access_screen, acl_users, members, rights
 from console.answers.access import Groups as GroupsOf
-from console.page_thread import Engine
-from console.picture import Picture
+from console.page_thread import PageThread
+from console.picture import Snapshot
 from console.privileged.accounts import AccessRegister
-from console.web.account import END, AccountRoutes, Revocation
+from console.web.account import END, AccountOperations, Revocation
 from console.web.bodies import body_of, form_of
 from console.web.groups import Groups
 from console.web.head_values import Head
@@ -46,7 +46,7 @@ class EndResult(msgspec.Struct, frozen=True):
 class AccessRoutes:
     """The pages and API endpoints for users, sessions and tokens."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head, self._groups = engine, head, Groups()
 
     def routes(self) -> list[Route]:
@@ -55,9 +55,9 @@ class AccessRoutes:
             Route(f"{PLACE}/end", self._ask, methods=["GET"]),
             Route(f"{PLACE}/end", self._end, methods=["POST"]),
             Route(f"{PLACE}/users/{{name}}", self._user),
-            Route(f"{API}v1{PLACE}", self._tell),
+            Route(f"{API}v1{PLACE}", self._get_json),
             Route(END, self._end_for_program, methods=["POST"]),
-            Route(f"{API}v1{PLACE}/users/{{name}}", self._tell_user),
+            Route(f"{API}v1{PLACE}/users/{{name}}", self._get_user_json),
         ]
 
     # --- pages
@@ -84,13 +84,13 @@ class AccessRoutes:
         return await self._page(request, "access_end.html", lambda picture, found: {"who": found, "ended": ended})
 
     async def _page(
-        self, request: Request, template: str, values: Callable[[Picture, AccessScreen], dict[str, object]]
+        self, request: Request, template: str, values: Callable[[Snapshot, AccessScreen], dict[str, object]]
     ) -> Response:
         register, groups, user = *await self._known(request), context_of(request).user
 
         def make() -> str:
-            picture = context_of(request).watcher.picture()
-            found = who(picture, register, user, groups)
+            picture = context_of(request).watcher.snapshot()
+            found = access_screen(picture, register, user, groups)
             given: dict[str, object] = {"ending": None, "ended": None, "place": PLACE}
             given["visitor"] = context_of(request)
             return render(template, **(self._head(picture, request) | given | values(picture, found)))
@@ -102,16 +102,16 @@ class AccessRoutes:
         register, visitor = await _account(request).register(), context_of(request)
         names = {visitor.user, *(person.name for person in register.people)}
         if register.whole:
-            names |= {*await self._engine.run(lambda: named_by_lists(visitor.watcher.picture()))}
+            names |= {*await self._engine.run(lambda: acl_users(visitor.watcher.snapshot()))}
             names |= {*await asyncio.to_thread(members)}
-        return register, await self._groups.of(names - {"root"})
+        return register, await self._groups.lookup(names - {"root"})
 
     # --- API
 
-    async def _tell(self, request: Request) -> Response:
+    async def _get_json(self, request: Request) -> Response:
         return await self._data(request, lambda picture, found: found)
 
-    async def _tell_user(self, request: Request) -> Response:
+    async def _get_user_json(self, request: Request) -> Response:
         name = request.path_params["name"]
         return await self._data(request, lambda picture, found: rights(picture, found, name))
 
@@ -122,17 +122,17 @@ class AccessRoutes:
             raise HTTPException(400, f"Invalid request body: {error}") from None
         return Response(msgspec.json.encode(await _end_now(request, ending)), media_type="application/json")
 
-    async def _data(self, request: Request, answer: Callable[[Picture, AccessScreen], object]) -> Response:
+    async def _data(self, request: Request, answer: Callable[[Snapshot, AccessScreen], object]) -> Response:
         register, groups, user = *await self._known(request), context_of(request).user
 
         def make() -> bytes:
-            picture = context_of(request).watcher.picture()
-            return msgspec.json.encode(answer(picture, who(picture, register, user, groups)))
+            picture = context_of(request).watcher.snapshot()
+            return msgspec.json.encode(answer(picture, access_screen(picture, register, user, groups)))
 
         return Response(await self._engine.run(make), media_type="application/json")
 
 
-def _account(request: Request) -> AccountRoutes:
+def _account(request: Request) -> AccountOperations:
     """Return the session's account operations. Raise HTTPException if this console has no user accounts."""
     account = context_of(request).account
     if account is None:

@@ -28,7 +28,7 @@ class Revocation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Whether to revoke only on the receiving node, without forwarding the request."""
 
 
-class AccountRoutes:
+class AccountOperations:
     """The account operations available to one session."""
 
     def __init__(
@@ -56,9 +56,9 @@ class AccountRoutes:
         refused = await self._privileged.end(self._token, ending.kind, ending.name)
         if refused is not None:
             raise _failure(refused)
-        return {} if ending.here else await self.tell_others(ending)
+        return {} if ending.here else await self.revoke_on_peers(ending)
 
-    async def tell_others(self, ending: Revocation) -> dict[str, str]:
+    async def revoke_on_peers(self, ending: Revocation) -> dict[str, str]:
         """Forward a revocation to the other nodes, and return the error for each node that failed."""
         order = msgspec.json.encode(msgspec.structs.replace(ending, here=True))
         said = await self.ask_others(END, order)

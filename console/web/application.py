@@ -13,7 +13,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.order_queue import OrderQueue
+from console.actions.order_queue import ActionQueue
 from console.answers.constraints import constraints
 from console.answers.findings import health
 from console.answers.incidents import last_incidents
@@ -23,32 +23,32 @@ from console.answers.nodes import node_details, nodes
 from console.answers.overview import overview
 from console.answers.resource_details import resource_details
 from console.answers.resource_graph import resource_graph
-from console.answers.resources import ResourceFilter, chosen, listed_rows
+from console.answers.resources import ResourceFilter, filter_resources, listed_rows
 from console.answers.services import chips
 from console.drafts.store import APPLY, Drafts
-from console.history.undoing import GO_BACK, TAKE_BACK, Undoing
-from console.page_thread import Engine
-from console.picture import NEWEST, Picture
+from console.history.undoing import ROLL_BACK, UNDO_VERSION, RollbackActions
+from console.page_thread import PageThread
+from console.picture import NEWEST, Snapshot
 from console.web.access import AccessRoutes
-from console.web.acting import Acting
+from console.web.acting import ActionRoutes
 from console.web.clusters import Clusters
 from console.web.configuration import Configuration
 from console.web.draft_context import DraftContext
-from console.web.draft_editing import Editing
+from console.web.draft_editing import EditorRoutes
 from console.web.draft_pages import DraftPages
-from console.web.draft_programs import DraftPrograms
+from console.web.draft_programs import DraftApi
 from console.web.drill import DrillRoutes
-from console.web.elsewhere import Elsewhere
+from console.web.elsewhere import PeerStatusRoutes
 from console.web.graph_layout import lay_out
 from console.web.head_values import Head
-from console.web.history_pages import Past
+from console.web.history_pages import HistoryRoutes
 from console.web.incidents import IncidentRoutes
 from console.web.openapi import describe
 from console.web.pages import STATIC, render
 from console.web.problems import API, path_of, problem
-from console.web.request_context import context_of, place_of
+from console.web.request_context import context_of, current_url
 from console.web.stream import stream
-from console.web.what_if import Supposing
+from console.web.what_if import SimulatorRoutes
 from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
 from manage.ground.failure import Failure
@@ -58,7 +58,7 @@ from manage.simulation.explanation import text_lines
 class Help:
     """The routes for the Help page and the OpenAPI document."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
@@ -66,7 +66,7 @@ class Help:
 
     async def _show(self, request: Request) -> Response:
         def make() -> str:
-            picture = context_of(request).watcher.picture()
+            picture = context_of(request).watcher.snapshot()
             return render("help.html", place="/help", **self._head(picture, request))
 
         return HTMLResponse(await self._engine.run(make))
@@ -77,29 +77,29 @@ class Help:
         return Response(found, media_type="application/json")
 
 
-Answer = Callable[[Picture, Request], object]
+Answer = Callable[[Snapshot, Request], object]
 """A function that builds the response data for a request. It may raise Failure."""
 
 _API = "/api/v1"
-_SCREENS = (IncidentRoutes, Clusters, Supposing, DrillRoutes, AccessRoutes, Elsewhere, Help)
+_SCREENS = (IncidentRoutes, Clusters, SimulatorRoutes, DrillRoutes, AccessRoutes, PeerStatusRoutes, Help)
 """The route classes that need only the page thread and the shared template values."""
 _AT_A_GLANCE = ("/", "/cluster", "/services")
 """The paths that can be served without loading a large cluster's full CIB."""
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 
 
-def application(engine: Engine, memory: int | None = None) -> Starlette:
+def application(engine: PageThread, memory: int | None = None) -> Starlette:
     """Create the ASGI application. `RequestGuard` must wrap it to provide authentication.
 
     `memory` is the descriptor of the file that preserves jobs across restarts.
     """
 
-    def page(address: str, template: str, answer: Callable[[Picture, Request], dict[str, object]]) -> Route:
+    def page(address: str, template: str, answer: Callable[[Snapshot, Request], dict[str, object]]) -> Route:
         async def show(request: Request) -> Response:
-            earlier = await past.makers(request) if address == "/" else {}
+            earlier = await past.causing_versions(request) if address == "/" else {}
 
             def make() -> str:
-                picture = _picture_for(address, request)
+                picture = _snapshot_for(address, request)
                 return render(template, place=address, **_head(picture, request), **answer(picture, request), **earlier)
 
             return HTMLResponse(await engine.run(make))
@@ -109,7 +109,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
     def data(address: str, answer: Answer) -> Route:
         async def tell(request: Request) -> Response:
             def make() -> bytes:
-                return msgspec.json.encode(answer(_picture_for(address, request), request))
+                return msgspec.json.encode(answer(_snapshot_for(address, request), request))
 
             return Response(await engine.run(make), media_type="application/json")
 
@@ -119,19 +119,19 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
         visitor = context_of(request)
         follower = visitor.sight.follower if visitor.sight is not None else None
         disks = await follower.disks() if follower is not None and not follower.contact.is_lost else None
-        found = await engine.run(lambda: metrics(visitor.watcher.picture(), disks))
+        found = await engine.run(lambda: metrics(visitor.watcher.snapshot(), disks))
         return Response(found, headers={"content-type": TYPE})
 
-    drafts, undoing = Drafts(), Undoing()
-    order_queue = OrderQueue({APPLY: drafts.kind, TAKE_BACK: undoing.kind, GO_BACK: undoing.kind}, memory=memory)
-    past = Past(engine, _head, undoing)
+    drafts, undoing = Drafts(), RollbackActions()
+    order_queue = ActionQueue({APPLY: drafts.kind, UNDO_VERSION: undoing.kind, ROLL_BACK: undoing.kind}, memory=memory)
+    past = HistoryRoutes(engine, _head, undoing)
     return Starlette(
         routes=[
-            *Acting(engine, _head, order_queue).routes(),
-            *Drafting(engine, _head, drafts, order_queue).routes(),
+            *ActionRoutes(engine, _head, order_queue).routes(),
+            *DraftRoutes(engine, _head, drafts, order_queue).routes(),
             *past.routes(),
             *(route for screen in _SCREENS for route in screen(engine, _head).routes()),
-            page("/", "now.html", _now),
+            page("/", "now.html", _status_page),
             page("/resources", "resources.html", _resources),
             page("/resources/{name:path}", "resource.html", lambda p, r: {"details": resource_details(p, _name(r))}),
             page(
@@ -142,8 +142,10 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
             page("/nodes/{name:path}", "node.html", lambda p, r: {"details": node_details(p, _name(r))}),
             data("/cluster", lambda p, r: overview(p)),
             data("/health", lambda p, r: health(p)),
-            data("/services", lambda p, r: {"state": p.glance.summary.state, "services": p.glance.services}),
-            data("/resources", lambda p, r: chosen(p, _choice(r))),
+            data(
+                "/services", lambda p, r: {"state": p.brief_status.summary.state, "services": p.brief_status.services}
+            ),
+            data("/resources", lambda p, r: filter_resources(p, _choice(r))),
             data("/resources/{name}", lambda p, r: resource_details(p, _name(r))),
             data("/resources/{name}/explanation", _explanation),
             data("/constraints", lambda p, r: constraints(p, _text(r))),
@@ -159,12 +161,12 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
     )
 
 
-def _picture_for(address: str, request: Request) -> Picture:
+def _snapshot_for(address: str, request: Request) -> Snapshot:
     watcher = context_of(request).watcher
-    return watcher.overview() if address in _AT_A_GLANCE else watcher.picture()
+    return watcher.overview() if address in _AT_A_GLANCE else watcher.snapshot()
 
 
-def _head(picture: Picture, request: Request) -> dict[str, object]:
+def _head(picture: Snapshot, request: Request) -> dict[str, object]:
     """Return the template values for the header and footer of every page."""
     found, contact = overview(picture), picture.contact
     return {
@@ -176,27 +178,27 @@ def _head(picture: Picture, request: Request) -> dict[str, object]:
         "port": request.scope["server"][1],
         "user": context_of(request).user,
         "visitor": context_of(request),
-        "here": place_of(request),
+        "here": current_url(request),
         "served": {getattr(route, "path", "") for route in request.app.routes},
     }
 
 
-def _now(picture: Picture, request: Request) -> dict[str, object]:
+def _status_page(picture: Snapshot, request: Request) -> dict[str, object]:
     return {
         "health": health(picture),
         "plans": [step.text for step in picture.supposed_steps if not step.blocked] if picture.is_whole else [],
         "nodes": nodes(picture),
         "services": chips(picture),
         "incidents": last_incidents(picture),
-        "events": events(picture.glance, limit=NEWEST) if picture.contact is None else [],
-        "is_empty": picture.is_whole and not picture.glance.services,
+        "events": events(picture.brief_status, limit=NEWEST) if picture.contact is None else [],
+        "is_empty": picture.is_whole and not picture.brief_status.services,
     }
 
 
-def _resources(picture: Picture, request: Request) -> dict[str, object]:
+def _resources(picture: Snapshot, request: Request) -> dict[str, object]:
     choice = _choice(request)
     named = [node.name for node in picture.listing.nodes if choice.text and choice.text.lower() in node.name.lower()]
-    found = chosen(picture, choice)
+    found = filter_resources(picture, choice)
     return {
         "choice": choice,
         "chosen": found,
@@ -207,11 +209,11 @@ def _resources(picture: Picture, request: Request) -> dict[str, object]:
     }
 
 
-def _graph(snapshot: Picture, request: Request) -> dict[str, object]:
+def _graph(snapshot: Snapshot, request: Request) -> dict[str, object]:
     return {"graph": resource_graph(snapshot, _text(request)), "text": _text(request), "lay_out": lay_out}
 
 
-def _explanation(picture: Picture, request: Request) -> dict[str, object]:
+def _explanation(picture: Snapshot, request: Request) -> dict[str, object]:
     """Explain a resource's placement, optionally for the node in the query string."""
     found = picture.explanation(_name(request), request.query_params.get("node", ""))
     return {"explanation": found, "lines": text_lines(found)}
@@ -267,16 +269,16 @@ async def _broken(request: Request, error: Exception) -> Response:
     return problem(path_of(request), 500, "Internal console error", text)
 
 
-class Drafting:
+class DraftRoutes:
     """The pages and API endpoints for configuration editing, drafts and wizards."""
 
     def __init__(
-        self, engine: Engine, head: Head, drafts: Drafts | None = None, order_queue: OrderQueue | None = None
+        self, engine: PageThread, head: Head, drafts: Drafts | None = None, order_queue: ActionQueue | None = None
     ) -> None:
         """Create the routes. A given `order_queue` must have the action that applies `drafts` registered."""
         drafts = drafts or Drafts()
-        room = DraftContext(engine, head, drafts, order_queue or OrderQueue({APPLY: drafts.kind}))
-        self._parts = (Editing(room), DraftPages(room), WizardPages(room), Configuration(room), DraftPrograms(room))
+        room = DraftContext(engine, head, drafts, order_queue or ActionQueue({APPLY: drafts.kind}))
+        self._parts = (EditorRoutes(room), DraftPages(room), WizardPages(room), Configuration(room), DraftApi(room))
 
     def routes(self) -> list[Route]:
         return [route for part in self._parts for route in part.routes()]

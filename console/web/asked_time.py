@@ -10,7 +10,7 @@ from starlette.requests import Request
 
 from cib.values.scalars import ValueFormatError
 from console.history.timeline import TimelineFilter
-from console.web.cluster_history import HistoryPlace
+from console.web.cluster_history import HistoryScope
 from manage.history.timeline import KINDS, Kind
 from manage.history.times import parse_time
 
@@ -19,7 +19,7 @@ _AGO = re.compile(r"\d+[mhdw]")
 _SECONDS = re.compile(r"@?(\d{8,12}(?:\.\d+)?)")
 
 
-def frame_in(request: Request, place: HistoryPlace) -> tuple[float, float]:
+def requested_range(request: Request, place: HistoryScope) -> tuple[float, float]:
     """Return the requested time range. The default is the last day, or all of a report."""
     until = moment(request, "until", place)
     since = moment(request, "since", place)
@@ -33,7 +33,7 @@ def frame_in(request: Request, place: HistoryPlace) -> tuple[float, float]:
     return since, until
 
 
-def asked_frame(request: Request, place: HistoryPlace) -> dict[str, object]:
+def forwarded_range(request: Request, place: HistoryScope) -> dict[str, object]:
     """Return the time range to forward to another node.
 
     Open and relative times are preserved, so that responses can be cached.
@@ -42,7 +42,7 @@ def asked_frame(request: Request, place: HistoryPlace) -> dict[str, object]:
     return {name: text if _AGO.fullmatch(text) else moment(request, name, place) for name, text in given.items()}
 
 
-def moment(request: Request, name: str, place: HistoryPlace) -> float | None:
+def moment(request: Request, name: str, place: HistoryScope) -> float | None:
     """Parse a time parameter, given in seconds since the epoch or in any format of `crm history limit`."""
     text = request.query_params.get(name, "").strip()
     if not text:
@@ -55,9 +55,9 @@ def moment(request: Request, name: str, place: HistoryPlace) -> float | None:
         raise HTTPException(400, f"{name}: {error}") from None
 
 
-def wanted_in(request: Request, place: HistoryPlace) -> TimelineFilter:
+def requested_filter(request: Request, place: HistoryScope) -> TimelineFilter:
     """Return the timeline filter of a request."""
-    since, until = frame_in(request, place)
+    since, until = requested_range(request, place)
     return TimelineFilter(
         since, until, kinds_in(request.query_params.getlist("kind")), request.query_params.get("text", "")
     )

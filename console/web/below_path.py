@@ -18,7 +18,7 @@ _IN_SCRIPTS = re.compile(rb"""(["'`])/(?=[a-z])|(: ")/(?=")""")
 _KINDS = {"text/html": _IN_PAGES, "text/javascript": _IN_SCRIPTS}
 
 
-class BelowPath:
+class UrlPrefixMiddleware:
     """ASGI middleware that adds a URL prefix to responses. It accepts requests with or without the prefix."""
 
     def __init__(self, application: ASGIApp, path: str) -> None:

@@ -15,8 +15,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.history.node_archive import Missing, NodeArchive, end_of, own_archive, shelves_of
-from console.page_thread import Engine
+from console.history.node_archive import Missing, NodeArchive, end_of, own_archive, report_archives
+from console.page_thread import PageThread
 from console.web.other_consoles import UnreachableConsole
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
@@ -25,7 +25,7 @@ from ipc.decoding import from_json
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.history.source import HistorySource
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 Part = TypeVar("Part")
 HERE = "here"
@@ -34,7 +34,7 @@ SILENT_S = 20.0
 """How long an offline node is skipped after it failed to respond."""
 
 
-class HistoryPlace(Struct, frozen=True):
+class HistoryScope(Struct, frozen=True):
     """The nodes or report from which history is available for a request."""
 
     node: str
@@ -48,19 +48,19 @@ class HistoryPlace(Struct, frozen=True):
     zone: tzinfo
 
 
-def place_of(visitor: RequestContext) -> HistoryPlace:
+def history_scope(visitor: RequestContext) -> HistoryScope:
     """Return the history sources for a request. Call this in the page thread. Raises Failure."""
     try:
         picture = visitor.watcher.overview()
-        glance = picture.glance
+        glance = picture.brief_status
     except Failure:
         if visitor.sight is None:
             raise
         # The cluster has not run since the console started, but the local history is still readable.
-        return HistoryPlace(visitor.sight.follower.contact.node, None, (), (), time.time(), zone_here())
+        return HistoryScope(visitor.sight.follower.contact.node, None, (), (), time.time(), process_zone())
     source, contact = picture.reading.source, picture.contact
     nodes = [node for node in glance.nodes if node.kind == "cluster"]
-    return HistoryPlace(
+    return HistoryScope(
         contact.node if contact is not None else "", source, tuple(node.name for node in nodes),
         tuple(node.name for node in nodes if node.online), float(picture.at) if source is not None else time.time(),
         picture.reading.zone,
@@ -81,14 +81,14 @@ class ClusterHistory:
     """
 
     def __init__(self) -> None:
-        self.reader = Engine()
+        self.reader = PageThread()
         self._resting = AnswerCache()
         self._silent: dict[str, tuple[float, str]] = {}
         """The time and reason of each node's last failed query."""
         self._report: tuple[HistorySource, list[NodeArchive]] | None = None
         self._end = 0.0
 
-    async def shelves(self, request: Request, place: HistoryPlace) -> list[NodeArchive]:
+    async def local_archives(self, request: Request, place: HistoryScope) -> list[NodeArchive]:
         """Return the locally readable archives. Raise Failure if there are none or permission is denied."""
         read = context_of(request).read
         if place.source is not None:
@@ -98,7 +98,7 @@ class ClusterHistory:
             raise Failure(exit_codes.UNIMPLEMENTED, text)
         return [await own_archive(place.node, read)]
 
-    async def whole(self, place: HistoryPlace) -> HistoryPlace:
+    async def with_report_end(self, place: HistoryScope) -> HistoryScope:
         """Extend a report's end time to its last log entry, which can be later than its last CIB."""
         if place.source is None:
             return place
@@ -108,18 +108,18 @@ class ClusterHistory:
     def _in_report(self, source: HistorySource) -> list[NodeArchive]:
         """Return the archives of a report, loading them only once."""
         if self._report is None or self._report[0] is not source:
-            shelves = shelves_of(source)
+            shelves = report_archives(source)
             self._report, self._end = (source, shelves), end_of(shelves) + 1
         return self._report[1]
 
     async def ask(
-        self, request: Request, place: HistoryPlace, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
+        self, request: Request, place: HistoryScope, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
     ) -> NodeParts[Part]:
         """Query all nodes.
 
         Call `own` for local archives, and fetch `path` as type `kind` from other consoles. Raises Failure.
         """
-        shelves = await self.shelves(request, place)
+        shelves = await self.local_archives(request, place)
         others = [name for name in place.nodes if name not in [archive.node for archive in shelves]]
         if place.source is not None:
             lacking = [Missing(name, f"not in {place.source.name}") for name in others]
@@ -137,14 +137,14 @@ class ClusterHistory:
     async def ask_one(
         self,
         request: Request,
-        place: HistoryPlace,
+        place: HistoryScope,
         node: str,
         path: str,
         kind: type[Part],
         own: Callable[[NodeArchive], Part],
     ) -> Part:
         """Query the history of one node, locally or through its console. Raises Failure."""
-        archive = next((each for each in await self.shelves(request, place) if each.node == node), None)
+        archive = next((each for each in await self.local_archives(request, place) if each.node == node), None)
         if archive is not None:
             return await self.reader.run(partial(own, archive))
         ask = context_of(request).ask
@@ -165,7 +165,7 @@ class ClusterHistory:
                     lacking.append(Missing(archive.node, error.text))
             return NodeParts(parts, lacking)
 
-        return await self.reader.run(lambda: self._resting.of(path, read))
+        return await self.reader.run(lambda: self._resting.get(path, read))
 
     async def _other(
         self, visitor: RequestContext, node: str, path: str, kind: type[Part], *, is_there: bool
@@ -219,7 +219,7 @@ class AnswerCache:
         self._clock, self._busy = clock, busy
         self._known: dict[Hashable, tuple[float, object]] = {}
 
-    def of(self, name: Hashable, find_out: Callable[[], Value]) -> Value:
+    def get(self, name: Hashable, find_out: Callable[[], Value]) -> Value:
         """Return the cached value for `name`, or compute it with `find_out` if it is missing or expired."""
         until, known = self._known.get(name, (0.0, None))
         if self._clock() < until:

@@ -14,7 +14,7 @@ from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from console.answers.overview import Overview
-from console.page_thread import Engine
+from console.page_thread import PageThread
 from console.privileged.other_clusters import FILE, OtherCluster
 from console.web.head_values import Head
 from console.web.other_consoles import ask_console
@@ -54,12 +54,12 @@ class Headlines(msgspec.Struct, frozen=True):
 class Clusters:
     """The page and API endpoint that list other clusters."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
         self._asked: dict[OtherCluster, tuple[float, asyncio.Task[Headline]]] = {}
 
     def routes(self) -> list[Route]:
-        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell)]
+        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._get_json)]
 
     async def _show(self, request: Request) -> Response:
         found = await self._headlines(request)
@@ -70,7 +70,7 @@ class Clusters:
 
         return HTMLResponse(await self._engine.run(make))
 
-    async def _tell(self, request: Request) -> Response:
+    async def _get_json(self, request: Request) -> Response:
         return Response(msgspec.json.encode(await self._headlines(request)), media_type="application/json")
 
     async def _headlines(self, request: Request) -> Headlines:

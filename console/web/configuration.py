@@ -11,7 +11,7 @@ from cib.tree.xml import Element
 from console.drafts.agents import agent_named, all_agents
 from console.drafts.texts import lines_of, object_of
 from console.drafts.wizards import wizard_named
-from console.picture import Picture
+from console.picture import Snapshot
 from console.web.draft_context import DraftContext
 from console.web.problems import API
 from ipc import exit_codes
@@ -46,13 +46,13 @@ class Configuration:
 
     async def _all(self, request: Request) -> Response:
         """Return the active configuration as JSON, crm syntax or XML."""
-        return await self._room.run(request, lambda picture: as_asked(request, picture.copy, None))
+        return await self._room.run(request, lambda picture: negotiated_response(request, picture.copy, None))
 
     async def _one(self, request: Request) -> Response:
         """Return one object of the active configuration."""
 
-        def make(picture: Picture) -> Response:
-            return as_asked(request, picture.copy, object_of(picture.copy, request.path_params["name"]))
+        def make(picture: Snapshot) -> Response:
+            return negotiated_response(request, picture.copy, object_of(picture.copy, request.path_params["name"]))
 
         return await self._room.run(request, make)
 
@@ -63,8 +63,8 @@ class Configuration:
     async def _agent(self, request: Request) -> Response:
         """Return an agent's metadata."""
         agent = agent_named(request.path_params["name"])
-        await self._room.know(request, lambda picture: [agent])
-        metadata = self._room.agents.of(agent)
+        await self._room.preload_agents(request, lambda picture: [agent])
+        metadata = self._room.agents.lookup(agent)
         if metadata is None:
             raise Failure(exit_codes.NO_SUCH, f"no metadata is available for the agent '{request.path_params['name']}'")
         return _json({**msgspec.to_builtins(metadata), "name": full_name(request.path_params["name"])})
@@ -83,7 +83,7 @@ def etag(copy: WorkingCopy) -> str:
     return f'"{copy.base.get("admin_epoch", "0")}.{copy.base.get("epoch", "0")}"'
 
 
-def as_asked(request: Request, copy: WorkingCopy, element: Element | None) -> Response:
+def negotiated_response(request: Request, copy: WorkingCopy, element: Element | None) -> Response:
     """Return one object, or all, in the format that the Accept header selects. Secrets are masked."""
     accepted = request.headers.get("accept", "")
     elements = select(copy, []) if element is None else [element]

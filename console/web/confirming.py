@@ -13,13 +13,13 @@ from functools import partial
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.actions.audit_log import OrderGiver
+from console.actions.audit_log import Requester
 from console.actions.confirmation import Confirmation
 from console.actions.controller_check import checked
 from console.actions.kinds import Order
-from console.actions.order_queue import UNKNOWN, ConfirmedOrder, Job, OrderQueue, Rehearsed, Shown, version_of
-from console.actions.slow_answers import Asking
-from console.page_thread import Engine
+from console.actions.order_queue import UNKNOWN, ActionQueue, ConfirmedAction, DryRunResult, Job, Shown, version_of
+from console.actions.slow_answers import BackgroundResults
+from console.page_thread import PageThread
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
 from manage.ground.failure import Failure
@@ -44,23 +44,23 @@ class NotConfirmed(Exception):
         }[why]
 
 
-class Confirming:
+class ConfirmationFlow:
     """Computes previews in the background and starts confirmed actions."""
 
-    def __init__(self, engine: Engine, order_queue: OrderQueue) -> None:
+    def __init__(self, engine: PageThread, order_queue: ActionQueue) -> None:
         self._engine, self._order_queue = engine, order_queue
-        self._asking = Asking(engine, Rehearsed)
+        self._asking = BackgroundResults(engine, DryRunResult)
 
-    async def shown(self, visitor: RequestContext, order: Order, within_s: float) -> Shown | None:
+    async def preview(self, visitor: RequestContext, order: Order, within_s: float) -> Shown | None:
         """Return an action's preview, or None if it is not ready in time. Raise Failure if the action cannot run."""
         found = await self._rehearsed(visitor, order, within_s)
         if found is None:
             return None
         return found.shown if visitor.connect is None else await checked(found, visitor.connect, min(within_s, CHECK_S))
 
-    async def _rehearsed(self, visitor: RequestContext, order: Order, within_s: float) -> Rehearsed | None:
-        def prepare() -> Callable[[], Rehearsed]:
-            return partial(self._order_queue.rehearsed, visitor.watcher.picture(), order, visitor.user)
+    async def _rehearsed(self, visitor: RequestContext, order: Order, within_s: float) -> DryRunResult | None:
+        def prepare() -> Callable[[], DryRunResult]:
+            return partial(self._order_queue.dry_run, visitor.watcher.snapshot(), order, visitor.user)
 
         return await self._asking.find((visitor.user, order), prepare, within_s)
 
@@ -68,11 +68,11 @@ class Confirming:
         """Wait briefly for a previously requested preview, and return whether it is ready."""
         return await self._asking.is_found((visitor.user, order), PATIENCE_S)
 
-    async def give(self, request: Request, expect: str, confirm: str, within_s: float) -> Job | Shown:
+    async def submit(self, request: Request, expect: str, confirm: str, within_s: float) -> Job | Shown:
         """Start a confirmed action, or return a new preview to confirm. Raises Failure or NotConfirmed."""
         visitor = context_of(request)
-        agreement = self._order_queue.agreement(expect, visitor.user)
-        known = self._order_queue.begun(agreement)
+        agreement = self._order_queue.verify_token(expect, visitor.user)
+        known = self._order_queue.existing_job(agreement)
         if known is not None:
             return known
         if agreement.confirm:
@@ -80,33 +80,35 @@ class Confirming:
                 raise NotConfirmed(agreement, "login")
             if confirm.strip().casefold() != agreement.confirm.casefold():
                 raise NotConfirmed(agreement, "name")
-        found = self._order_queue.settled(agreement, UNKNOWN) or await self._look_again(visitor, agreement, within_s)
-        if not isinstance(found, ConfirmedOrder):
+        found = self._order_queue.confirm_if_unchanged(agreement, UNKNOWN) or await self._recheck(
+            visitor, agreement, within_s
+        )
+        if not isinstance(found, ConfirmedAction):
             return found
         if visitor.connect is None:
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "this console is read-only")
         address = request.client.host.removeprefix("::ffff:") if request.client is not None else ""
         return self._order_queue.begin(
-            found, await visitor.connect(), OrderGiver(visitor.user, address, visitor.session)
+            found, await visitor.connect(), Requester(visitor.user, address, visitor.session)
         )
 
-    async def _look_again(
+    async def _recheck(
         self, visitor: RequestContext, agreement: Confirmation, within_s: float
-    ) -> ConfirmedOrder | Shown:
+    ) -> ConfirmedAction | Shown:
         """Check that an action still interrupts only what was confirmed.
 
         If the check is too slow, require a new confirmation.
         """
         began = time.monotonic()
-        reading = asyncio.ensure_future(self._engine.run(lambda: version_of(visitor.watcher.picture())))
+        reading = asyncio.ensure_future(self._engine.run(lambda: version_of(visitor.watcher.snapshot())))
         await asyncio.wait((reading,), timeout=within_s)
-        settled = self._order_queue.settled(agreement, reading.result()) if reading.done() else None
+        settled = self._order_queue.confirm_if_unchanged(agreement, reading.result()) if reading.done() else None
         if settled is not None:
             return settled
         found = await self._rehearsed(visitor, agreement.order, max(0.0, within_s - (time.monotonic() - began)))
         if found is None:
-            return replace(self._order_queue.unseen(agreement.order, visitor.user), why="slow")
-        return self._order_queue.judged(agreement, found.shown)
+            return replace(self._order_queue.skip_preview(agreement.order, visitor.user), why="slow")
+        return self._order_queue.compare_with_preview(agreement, found.shown)
 
 
 def needs_login(visitor: RequestContext, shown: Shown) -> bool:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection
 
 CONNECTIONS_MAX = 256
-STRANGERS_OF_ONE_MAX = 24
+UNAUTHENTICATED_PER_ADDRESS_MAX = 24
 """The limit on unauthenticated connections per address. A browser opens six, and several users may share an address."""
 
 CALLER = "caller"
@@ -21,23 +21,23 @@ class ConnectionLimits:
         self._strangers: Counter[str] = Counter()
         self._all = 0
 
-    def comes(self, address: str) -> Caller | None:
+    def admit(self, address: str) -> Caller | None:
         """Register a new unauthenticated connection. Return None if a limit has been reached."""
         if self._all >= CONNECTIONS_MAX:
             return None
-        if self._strangers[address] >= STRANGERS_OF_ONE_MAX and address not in self._proxies:
+        if self._strangers[address] >= UNAUTHENTICATED_PER_ADDRESS_MAX and address not in self._proxies:
             return None
         self._all += 1
         self._strangers[address] += 1
         return Caller(self, address)
 
-    def forget_stranger(self, address: str) -> None:
+    def release_unauthenticated(self, address: str) -> None:
         """Decrement the count of unauthenticated connections from an address."""
         self._strangers[address] -= 1
         if not self._strangers[address]:
             del self._strangers[address]
 
-    def forget(self) -> None:
+    def release(self) -> None:
         """Decrement the total connection count."""
         self._all -= 1
 
@@ -49,15 +49,15 @@ class Caller:
         self._callers, self._address = callers, address
         self._is_stranger = self._is_here = True
 
-    def is_known(self) -> None:
+    def mark_authenticated(self) -> None:
         """Mark the connection as authenticated."""
         if self._is_stranger:
-            self._callers.forget_stranger(self._address)
+            self._callers.release_unauthenticated(self._address)
             self._is_stranger = False
 
-    def leaves(self) -> None:
+    def release(self) -> None:
         """Release the connection's share after it has closed."""
-        self.is_known()
+        self.mark_authenticated()
         if self._is_here:
-            self._callers.forget()
+            self._callers.release()
             self._is_here = False

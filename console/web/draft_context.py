@@ -12,15 +12,15 @@ from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from console.actions.kinds import Order
-from console.actions.order_queue import OrderQueue, Shown
+from console.actions.order_queue import ActionQueue, Shown
 from console.drafts.agents import KnownAgents
 from console.drafts.draft import Draft, DraftedConfiguration
 from console.drafts.review import DraftProblem, agents_in, problems_of
-from console.drafts.store import Drafts, order_to_apply
-from console.drafts.views import DraftView, told
-from console.page_thread import Engine
-from console.picture import Picture
-from console.web.confirming import Confirming
+from console.drafts.store import Drafts, apply_request
+from console.drafts.views import DraftView, build_draft_view
+from console.page_thread import PageThread
+from console.picture import Snapshot
+from console.web.confirming import ConfirmationFlow
 from console.web.head_values import Head
 from console.web.pages import render
 from console.web.problems import path_of, problem
@@ -39,10 +39,10 @@ PLACE = "/drafts"
 class DraftContext:
     """Gives draft routes access to the draft store, agent metadata and action confirmation."""
 
-    def __init__(self, engine: Engine, head: Head, drafts: Drafts, order_queue: OrderQueue) -> None:
+    def __init__(self, engine: PageThread, head: Head, drafts: Drafts, order_queue: ActionQueue) -> None:
         self.engine, self.head, self.drafts = engine, head, drafts
         self.order_queue = order_queue
-        self.agreeing = Confirming(engine, order_queue)
+        self.agreeing = ConfirmationFlow(engine, order_queue)
         self.agents = KnownAgents()
         self._checked: WeakKeyDictionary[Draft, tuple[tuple[DraftedConfiguration, float], list[DraftProblem]]] = (
             WeakKeyDictionary()
@@ -64,34 +64,34 @@ class DraftContext:
 
         return Route(address, answer, methods=methods or ["GET"])
 
-    async def run(self, request: Request, work: Callable[[Picture], Result]) -> Result:
+    async def run(self, request: Request, work: Callable[[Snapshot], Result]) -> Result:
         """Call `work` with the user's snapshot in the page thread."""
         watcher = context_of(request).watcher
-        return await self.engine.run(lambda: work(watcher.picture()))
+        return await self.engine.run(lambda: work(watcher.snapshot()))
 
-    async def know(self, request: Request, wanted: Callable[[Picture], Iterable[AgentSpec]]) -> None:
+    async def preload_agents(self, request: Request, wanted: Callable[[Snapshot], Iterable[AgentSpec]]) -> None:
         """Preload the metadata of the agents that `wanted` returns."""
-        await self.agents.know(await self.run(request, wanted), context_of(request).connect)
+        await self.agents.preload(await self.run(request, wanted), context_of(request).connect)
 
-    async def know_draft(self, request: Request) -> None:
+    async def preload_draft_agents(self, request: Request) -> None:
         """Preload the metadata of all agents in the requested draft."""
-        await self.know(request, lambda picture: agents_in(self.view(request, picture)[1]))
+        await self.preload_agents(request, lambda picture: agents_in(self.view(request, picture)[1]))
 
     def draft(self, request: Request) -> Draft:
         """Return the draft named in the URL. Raises Failure."""
         return self.drafts.find(request.path_params["draft"], context_of(request).user)
 
-    def view(self, request: Request, picture: Picture) -> tuple[Draft, DraftedConfiguration]:
+    def view(self, request: Request, picture: Snapshot) -> tuple[Draft, DraftedConfiguration]:
         """Return the requested draft and the result of merging it into the active configuration."""
         draft = self.draft(request)
         return draft, draft.view(picture.copy.base)
 
-    def told(self, request: Request, picture: Picture) -> DraftView:
+    def view_model(self, request: Request, picture: Snapshot) -> DraftView:
         """Return the view model of the requested draft."""
         draft, view = self.view(request, picture)
-        return told(draft, view, self.problems(request, picture), self.drafts.others(draft.user))
+        return build_draft_view(draft, view, self.problems(request, picture), self.drafts.others(draft.user))
 
-    def problems(self, request: Request, picture: Picture) -> list[DraftProblem]:
+    def problems(self, request: Request, picture: Snapshot) -> list[DraftProblem]:
         """Return the validation problems of the requested draft, errors first."""
         draft, view = self.view(request, picture)
         looked_at = view, self.agents.since
@@ -107,19 +107,19 @@ class DraftContext:
         Raise Failure if the draft cannot be applied.
         """
         order = await self.run(request, lambda picture: self._order(request, picture))
-        return await self.agreeing.shown(context_of(request), order, within_s)
+        return await self.agreeing.preview(context_of(request), order, within_s)
 
-    def _order(self, request: Request, picture: Picture) -> Order:
+    def _order(self, request: Request, picture: Snapshot) -> Order:
         draft, view = self.view(request, picture)
         if view.clashes:
             names = ", ".join(clash.name for clash in view.clashes)
             raise Failure(exit_codes.TRY_AGAIN, f"another user has also changed {names}: resolve the conflict first")
         if not view.names:
             raise Failure(exit_codes.USAGE, "the draft does not differ from the active configuration")
-        return order_to_apply(draft)
+        return apply_request(draft)
 
     def page(
-        self, request: Request, picture: Picture, template: str, status: int = 200, **values: object
+        self, request: Request, picture: Snapshot, template: str, status: int = 200, **values: object
     ) -> HTMLResponse:
         """Render a page in the Configuration section."""
         return HTMLResponse(render(template, place=PLACE, **self.head(picture, request), **values), status)

@@ -13,9 +13,9 @@ from starlette.routing import Route
 
 from console.drafts.agents import agent_named, all_agents
 from console.drafts.draft import Draft
-from console.drafts.editing import VIEWS, EditTarget, OpenedObject, form, lines, opened, save, xml
-from console.drafts.forms import agent_of, as_stored, with_given
-from console.picture import Picture
+from console.drafts.editing import VIEWS, EditTarget, OpenedObject, form, lines, open_object, save, xml
+from console.drafts.forms import agent_of, as_stored, fill_and_validate
+from console.picture import Snapshot
 from console.web.bodies import form_of
 from console.web.draft_context import PLACE, DraftContext, reasons
 from console.web.problems import path_of
@@ -30,7 +30,7 @@ from manage.language.objects import AgentSpec
 _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "mysql", "VirtualDomain", "exportfs")
 
 
-class Editing:
+class EditorRoutes:
     """The routes of the object editor. Saving at /drafts/new creates a draft."""
 
     def __init__(self, room: DraftContext) -> None:
@@ -49,11 +49,11 @@ class Editing:
         subject = _subject(given)
         if subject.kind == "primitive" and not subject.agent:
             return await self._room.run(request, lambda picture: self._agents(request, picture))
-        await self._know(request, subject)
+        await self._preload_agent(request, subject)
         view = given.get("view", "form")
         return await self._room.run(request, lambda picture: self._page(request, picture, subject, view, {}, []))
 
-    def _agents(self, request: Request, picture: Picture) -> Response:
+    def _agents(self, request: Request, picture: Snapshot) -> Response:
         """Show the page for choosing a new resource's agent."""
         text = request.query_params.get("text", "").strip()
         names = [name for name in all_agents() if text.lower() in name.lower()]
@@ -61,36 +61,40 @@ class Editing:
         values = {"agents": names, "usual": usual, "text": text, "address": path_of(request)}
         return self._room.page(request, picture, "draftagents.html", 200, **values)
 
-    async def _know(self, request: Request, subject: EditTarget) -> None:
-        def wanted(picture: Picture) -> Iterable[AgentSpec]:
+    async def _preload_agent(self, request: Request, subject: EditTarget) -> None:
+        def wanted(picture: Snapshot) -> Iterable[AgentSpec]:
             if subject.agent:
                 return [agent_named(subject.agent)]
             copy = self._copy(request, picture)
             found = copy.find(subject.object) if subject.object else None
-            agent = agent_of(copy, opened(copy, subject, self._room.agents.of).thing) if found is not None else None
+            agent = (
+                agent_of(copy, open_object(copy, subject, self._room.agents.lookup).thing)
+                if found is not None
+                else None
+            )
             return [agent] if agent is not None else []
 
-        await self._room.know(request, wanted)
+        await self._room.preload_agents(request, wanted)
 
     def _draft(self, request: Request) -> Draft | None:
         return self._room.draft(request) if "draft" in request.path_params else None
 
-    def _copy(self, request: Request, picture: Picture) -> WorkingCopy:
+    def _copy(self, request: Request, picture: Snapshot) -> WorkingCopy:
         """Return the draft's configuration, or the active one if there is no draft yet."""
         draft = self._draft(request)
         return picture.copy if draft is None else draft.view(picture.copy.base).copy
 
     def _page(
-        self, request: Request, picture: Picture, subject: EditTarget, view: str, given: dict[str, str], why: list[str]
+        self, request: Request, picture: Snapshot, subject: EditTarget, view: str, given: dict[str, str], why: list[str]
     ) -> Response:
         """Render the editor, preserving submitted values even if they are invalid."""
         copy, draft = self._copy(request, picture), self._draft(request)
-        there = opened(copy, subject, self._room.agents.of)
-        parts = form(copy, there, self._room.agents.of)
+        there = open_object(copy, subject, self._room.agents.lookup)
+        parts = form(copy, there, self._room.agents.lookup)
         views = VIEWS[not parts : len(VIEWS) if there.element is not None else -1]
         view = view if view in views else views[0]
         is_typed = given.get("view") == view
-        wrong = with_given(parts, given) if is_typed else 0
+        wrong = fill_and_validate(parts, given) if is_typed else 0
         text = given["text"] if is_typed and "text" in given else _text(copy, there, view)
         return self._room.page(
             request, picture, "draftedit.html", 422 if why or wrong else 200, subject=subject, view=view, views=views,
@@ -98,30 +102,30 @@ class Editing:
             draft=draft.name if draft else "",
             once=given.get("once") or secrets.token_hex(8), resources=copy.names(*RESOURCES),
             nodes=copy.all_node_names(),
-            open=[] if draft is not None else _open(self._room.drafts.of(context_of(request).user)),
+            open=[] if draft is not None else _open(self._room.drafts.for_user(context_of(request).user)),
         )  # fmt: skip
 
     async def _save(self, request: Request) -> Response:
         """Save an edit to the draft. Invalid form values are rejected unless the user chooses to save anyway."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         subject, view = _subject(given), given.get("view", "form")
-        await self._know(request, subject)
+        await self._preload_agent(request, subject)
 
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             user, once, now = context_of(request).user, given.get("once", "")[:64], picture.copy.base
             if (done := self._room.drafts.sent(once, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
-            copy, known = self._copy(request, picture), self._room.agents.of
-            there = opened(copy, subject, known)
+            copy, known = self._copy(request, picture), self._room.agents.lookup
+            there = open_object(copy, subject, known)
             parts = form(copy, there, known)
             typed = as_stored(parts, given)
-            if view == "form" and "anyway" not in given and with_given(parts, typed):
+            if view == "form" and "anyway" not in given and fill_and_validate(parts, typed):
                 return self._page(request, picture, subject, view, typed, [])
             draft = self._draft(request) or Draft(user, now)
             before, name = draft.stage, there.name or given.get("id", "").strip()
             try:
                 draft.change(
-                    now, name or "text edit", lambda copy: save(copy, opened(copy, subject, known), view, typed)
+                    now, name or "text edit", lambda copy: save(copy, open_object(copy, subject, known), view, typed)
                 )
                 if draft.stage is not before:
                     draft.sent.append(once)

@@ -11,11 +11,11 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from cib.catalogue.objects import OBJECTS
-from console.drafts.browser_copy import BrowserCopy, bring_back, kept_of
+from console.drafts.browser_copy import BrowserCopy, browser_backup, restore_draft
 from console.drafts.editing import SETS
-from console.drafts.removing import leave, remove
-from console.drafts.store import order_to_apply
-from console.picture import Picture
+from console.drafts.removing import remove, revert
+from console.drafts.store import apply_request
+from console.picture import Snapshot
 from console.web.bodies import form_of
 from console.web.confirming import PATIENCE_S, needs_login
 from console.web.draft_context import PLACE, DraftContext, reasons, status_of
@@ -42,7 +42,7 @@ class DraftPages:
     def routes(self) -> list[Route]:
         return [
             self._room.route(PLACE, self._all, "GET"),
-            self._room.route(PLACE, self._bring_back, "POST"),
+            self._room.route(PLACE, self._restore, "POST"),
             self._room.route(f"{PLACE}/{{draft}}", self._one, "GET"),
             self._room.route(f"{PLACE}/{{draft}}", self._do, "POST"),
             self._room.route(f"{PLACE}/{{draft}}/add", self._all, "GET"),
@@ -53,7 +53,7 @@ class DraftPages:
         """Show the user's drafts and the objects that can be edited."""
         text = request.query_params.get("text", "").strip()
 
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             draft = self._room.draft(request) if "draft" in request.path_params else None
             copy = picture.copy if draft is None else draft.view(picture.copy.base).copy
             found = [each for each in select(copy, []) if text.lower() in object_id(each).lower()]
@@ -62,10 +62,17 @@ class DraftPages:
                 if kind_of(element) not in SETS:
                     objects.setdefault(kind_of(element), []).append(object_id(element))
             drafts = [
-                {"id": each.name, "names": each.stage.names, "used": each.used, "applied": each.is_applied,
-                 "clashes": place < COMPARED_MAX and len(each.view(picture.copy.base).clashes)}
-                for place, each in enumerate(self._room.drafts.of(context_of(request).user) if draft is None else ())
-            ]  # fmt: skip
+                {
+                    "id": each.name,
+                    "names": each.stage.names,
+                    "used": each.used,
+                    "applied": each.is_applied,
+                    "clashes": place < COMPARED_MAX and len(each.view(picture.copy.base).clashes),
+                }
+                for place, each in enumerate(
+                    self._room.drafts.for_user(context_of(request).user) if draft is None else ()
+                )
+            ]
             return self._room.page(
                 request,
                 picture,
@@ -76,7 +83,7 @@ class DraftPages:
                 more=len(found) - LISTED_MAX,
                 text=text,
                 draft=draft.name if draft is not None else "",
-                thrown=self._room.drafts.thrown(request.query_params.get("thrown", ""), context_of(request).user),
+                thrown=self._room.drafts.discarded(request.query_params.get("thrown", ""), context_of(request).user),
             )
 
         return await self._room.run(request, make)
@@ -96,9 +103,9 @@ class DraftPages:
 
     async def _shown(self, request: Request, refused: Failure | LanguageError | None = None) -> Response:
         """Render a draft with its preview. `refused` is an error from the user's last request."""
-        await self._room.know_draft(request)
+        await self._room.preload_draft_agents(request)
         shown, why_not = None, list[str]()
-        told = await self._room.run(request, lambda picture: self._room.told(request, picture))
+        told = await self._room.run(request, lambda picture: self._room.view_model(request, picture))
         can_apply = bool(told.names and not told.contradictions)
         try:
             shown = await self._room.effects(request, PATIENCE_S) if can_apply else None
@@ -106,14 +113,14 @@ class DraftPages:
             why_not = reasons(error)
         is_waiting = can_apply and shown is None and not why_not
 
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             draft = self._room.draft(request)
             return self._room.page(
                 request, picture, "draft.html", status_of(refused) if refused is not None else 200, draft=told,
                 shown=shown, why_not=why_not, refused=reasons(refused) if refused is not None else [],
                 login_is_old=shown is not None and needs_login(context_of(request), shown),
-                order=order_to_apply(draft) if is_waiting else None, again=is_waiting,
-                kept=msgspec.json.encode(kept_of(draft)).decode(),
+                order=apply_request(draft) if is_waiting else None, again=is_waiting,
+                kept=msgspec.json.encode(browser_backup(draft)).decode(),
             )  # fmt: skip
 
         return await self._room.run(request, make)
@@ -122,9 +129,9 @@ class DraftPages:
         """Handle a button on a draft's page: undo, redo, resolve, revert, remove, discard or restore."""
         given = await form_of(request)
 
-        def work(picture: Picture) -> str:
+        def work(picture: Snapshot) -> str:
             if given.get("do") == "back":
-                self._room.drafts.have_back(request.path_params["draft"], context_of(request).user)
+                self._room.drafts.restore(request.path_params["draft"], context_of(request).user)
             draft, now, name = self._room.draft(request), picture.copy.base, given.get("name", "")
             match given.get("do"):
                 case "back":
@@ -136,7 +143,7 @@ class DraftPages:
                 case "decide":
                     draft.decide(now, name, given.get("whose", ""))
                 case "leave":
-                    draft.change(now, f"{name} reverted", lambda copy: leave(copy, name))
+                    draft.change(now, f"{name} reverted", lambda copy: revert(copy, name))
                 case "remove":
                     draft.change(now, f"{name} removed", lambda copy: remove(copy, name))
                 case "drop":
@@ -152,14 +159,14 @@ class DraftPages:
             return await self._shown(request, error)
 
     async def _download(self, request: Request) -> Response:
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             draft = self._room.draft(request)
             headers = {"content-disposition": f'attachment; filename="draft-{draft.name}.crm"'}
-            return Response(kept_of(draft).lines, media_type="text/plain", headers=headers)
+            return Response(browser_backup(draft).lines, media_type="text/plain", headers=headers)
 
         return await self._room.run(request, make)
 
-    async def _bring_back(self, request: Request) -> Response:
+    async def _restore(self, request: Request) -> Response:
         """Restore a draft from the browser's backup."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         try:
@@ -167,9 +174,9 @@ class DraftPages:
         except msgspec.MsgspecError as error:
             raise HTTPException(400, f"Invalid draft backup: {error}") from None
 
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             try:
-                draft = bring_back(self._room.drafts, kept, context_of(request).user, picture.copy.base)
+                draft = restore_draft(self._room.drafts, kept, context_of(request).user, picture.copy.base)
             except (Failure, LanguageError) as error:
                 return self._room.page(
                     request, picture, "draftlost.html", status_of(error), why=reasons(error), text=kept.lines

@@ -13,13 +13,13 @@ from starlette.routing import Route
 
 from console.actions.order_queue import Shown
 from console.drafts.draft import Draft
-from console.drafts.editing import EditTarget, opened, save
+from console.drafts.editing import EditTarget, open_object, save
 from console.drafts.removing import remove
 from console.drafts.store import APPLY
 from console.drafts.texts import add_lines, object_of
-from console.picture import Picture
+from console.picture import Snapshot
 from console.web.bodies import body_of
-from console.web.configuration import LINES, XML, as_asked, etag
+from console.web.configuration import LINES, XML, etag, negotiated_response
 from console.web.confirming import NotConfirmed
 from console.web.draft_context import DraftContext
 from console.web.problems import API, path_of, problem
@@ -56,7 +56,7 @@ class Commit(msgspec.Struct, forbid_unknown_fields=True):
     """Whether to apply the draft despite validation errors."""
 
 
-class DraftPrograms:
+class DraftApi:
     """The API endpoints for creating, editing and applying drafts."""
 
     def __init__(self, room: DraftContext) -> None:
@@ -66,7 +66,7 @@ class DraftPrograms:
         return [
             self._room.route(DRAFTS, self._all, "GET"),
             self._room.route(DRAFTS, self._begin, "POST"),
-            self._room.route(_ONE, self._told, "GET"),
+            self._room.route(_ONE, self._get, "GET"),
             self._room.route(_ONE, self._drop, "DELETE"),
             self._room.route(_OBJECT, self._object, "GET"),
             self._room.route(_OBJECT, self._put, "PUT"),
@@ -83,14 +83,14 @@ class DraftPrograms:
 
     async def _all(self, request: Request) -> Response:
         """List the user's drafts."""
-        mine = await self._room.run(request, lambda picture: self._room.drafts.of(context_of(request).user))
+        mine = await self._room.run(request, lambda picture: self._room.drafts.for_user(context_of(request).user))
         return _json({"drafts": [{"id": each.name, "names": each.stage.names, "used": each.used} for each in mine]})
 
     async def _begin(self, request: Request) -> Response:
         """Create a draft from the crm syntax in the request body."""
         text, user = await _text(request), context_of(request).user
 
-        def make(picture: Picture) -> str:
+        def make(picture: Snapshot) -> str:
             draft = Draft(user, picture.copy.base)
             if text.strip():
                 draft.change(picture.copy.base, "text edit", lambda copy: add_lines(copy, text))
@@ -98,15 +98,15 @@ class DraftPrograms:
             return draft.name
 
         request.path_params["draft"] = name = await self._room.run(request, make)
-        answer = await self._told(request)
+        answer = await self._get(request)
         answer.status_code = 201
         answer.headers["location"] = f"{DRAFTS}/{name}"
         return answer
 
-    async def _told(self, request: Request) -> Response:
+    async def _get(self, request: Request) -> Response:
         """Return a draft with its changes, problems and conflicts."""
-        await self._room.know_draft(request)
-        return _json(await self._room.run(request, lambda picture: self._room.told(request, picture)))
+        await self._room.preload_draft_agents(request)
+        return _json(await self._room.run(request, lambda picture: self._room.view_model(request, picture)))
 
     async def _drop(self, request: Request) -> Response:
         """Discard a draft."""
@@ -117,9 +117,9 @@ class DraftPrograms:
     async def _object(self, request: Request) -> Response:
         """Return an object in a draft as JSON, crm syntax or XML."""
 
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             copy = self._room.view(request, picture)[1].copy
-            return as_asked(request, copy, object_of(copy, request.path_params["name"]))
+            return negotiated_response(request, copy, object_of(copy, request.path_params["name"]))
 
         return await self._room.run(request, make)
 
@@ -136,7 +136,7 @@ class DraftPrograms:
             if copy.find(name) is None and views[kind] == "text":
                 add_lines(copy, text)
             else:
-                save(copy, opened(copy, EditTarget(name), self._room.agents.of), views[kind], given)
+                save(copy, open_object(copy, EditTarget(name), self._room.agents.lookup), views[kind], given)
 
         return await self._change(request, name, work)
 
@@ -152,37 +152,37 @@ class DraftPrograms:
 
     async def _change(self, request: Request, said: str, work: Callable[[WorkingCopy], None]) -> Response:
         await self._room.run(request, lambda picture: self._room.draft(request).change(picture.copy.base, said, work))
-        return await self._told(request)
+        return await self._get(request)
 
     async def _undo(self, request: Request) -> Response:
         """Undo the last edit of a draft."""
         await self._room.run(request, lambda picture: self._room.draft(request).undo())
-        return await self._told(request)
+        return await self._get(request)
 
     async def _redo(self, request: Request) -> Response:
         """Redo the last undone edit of a draft."""
         await self._room.run(request, lambda picture: self._room.draft(request).redo())
-        return await self._told(request)
+        return await self._get(request)
 
     async def _decide(self, request: Request) -> Response:
         """Resolve a conflict by keeping the cluster's or the draft's version."""
         told = _decoded(await _text(request), Resolution)
 
-        def work(picture: Picture) -> None:
+        def work(picture: Snapshot) -> None:
             self._room.draft(request).decide(picture.copy.base, told.name, told.whose)
 
         await self._room.run(request, work)
-        return await self._told(request)
+        return await self._get(request)
 
     async def _changes(self, request: Request) -> Response:
         """Return the differences between a draft and the active configuration."""
-        await self._room.know_draft(request)
-        told = await self._room.run(request, lambda picture: self._room.told(request, picture))
+        await self._room.preload_draft_agents(request)
+        told = await self._room.run(request, lambda picture: self._room.view_model(request, picture))
         return _json({"contradictions": told.contradictions, "objects": told.objects})
 
     async def _problems(self, request: Request) -> Response:
         """Return a draft's validation problems, errors first."""
-        await self._room.know_draft(request)
+        await self._room.preload_draft_agents(request)
         return _json({"problems": await self._room.run(request, lambda picture: self._room.problems(request, picture))})
 
     async def _effects(self, request: Request) -> Response:
@@ -195,16 +195,16 @@ class DraftPrograms:
     async def _commit(self, request: Request) -> Response:
         """Apply a draft. With `If-Match`, apply it only to that configuration version."""
         told, wanted = _decoded(await _text(request), Commit), request.headers.get("if-match", "*")
-        agreement = self._room.order_queue.agreement(told.expect, context_of(request).user)
+        agreement = self._room.order_queue.verify_token(told.expect, context_of(request).user)
         if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:
             raise Failure(
                 exit_codes.USAGE, "the 'expect' token does not belong to this draft: request the draft's effects again"
             )
-        if (known := self._room.order_queue.begun(agreement)) is not None:
+        if (known := self._room.order_queue.existing_job(agreement)) is not None:
             return _json(known)
-        await self._room.know_draft(request)
+        await self._room.preload_draft_agents(request)
 
-        def check(picture: Picture) -> None:
+        def check(picture: Snapshot) -> None:
             if wanted not in ("*", etag(picture.copy)):
                 raise HTTPException(412, f"The configuration version is now {etag(picture.copy)}, not {wanted}")
             errors = [each for each in self._room.problems(request, picture) if each.severity == "error"]
@@ -214,7 +214,7 @@ class DraftPrograms:
 
         await self._room.run(request, check)
         try:
-            answer = await self._room.agreeing.give(request, told.expect, told.confirm, PROGRAM_S)
+            answer = await self._room.agreeing.submit(request, told.expect, told.confirm, PROGRAM_S)
         except NotConfirmed as missing:
             return problem(path_of(request), 403, missing.text)
         return _json(answer, 409 if isinstance(answer, Shown) else 200)

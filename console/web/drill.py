@@ -12,11 +12,11 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 from cib.configuration import cluster_options
-from console.actions.side_process import Apart
+from console.actions.side_process import ForkedWorker
 from console.cluster_feed import ClusterFeed
-from console.page_thread import Engine
+from console.page_thread import PageThread
 from console.web import what_if
 from console.web.confirming import PATIENCE_S
 from console.web.head_values import Head
@@ -29,7 +29,7 @@ from crmd.incidents.last_drill import Drilled, newest_drill
 from crmd.incidents.starts import Starts
 from crmd.messages import FencingChecked
 from ipc import exit_codes
-from manage.actions.other_nodes import AT_ONCE
+from manage.actions.other_nodes import PARALLEL_NODES_MAX
 from manage.drill import text
 from manage.drill.evidence import Evidence, with_ha_cf
 from manage.ground.failure import Failure
@@ -44,9 +44,9 @@ RESTS = 3
 class DrillRoutes:
     """The page and API endpoint for the failure drill."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
-        self._apart = Apart(engine, Losses)
+        self._apart = ForkedWorker(engine, Losses)
         self._making: asyncio.Task[None] | None = None
         self._last: Losses | Failure | None = None
         self._of: object = None
@@ -54,7 +54,7 @@ class DrillRoutes:
         self._ended = self._took_s = 0.0
 
     def routes(self) -> list[Route]:
-        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell)]
+        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._get_json)]
 
     async def _show(self, request: Request) -> Response:
         visitor = context_of(request)
@@ -66,8 +66,8 @@ class DrillRoutes:
             found = None
 
         def make() -> str:
-            picture = visitor.watcher.picture()
-            nightly = OptionsInForce(cluster_options(picture.reading.document).values).text("drill-time")
+            picture = visitor.watcher.snapshot()
+            nightly = EffectiveOptions(cluster_options(picture.reading.document).values).text("drill-time")
             values = {"found": found, "again": not is_fresh, "nightly": nightly}
             words = {
                 "cells": text.cells,
@@ -78,7 +78,7 @@ class DrillRoutes:
 
         return HTMLResponse(await self._engine.run(make))
 
-    async def _tell(self, request: Request) -> Response:
+    async def _get_json(self, request: Request) -> Response:
         visitor = context_of(request)
         if self._making is not None and not self._making.done():  # The running forecast may predate this request.
             await asyncio.wait((self._making,))
@@ -114,7 +114,7 @@ class DrillRoutes:
 
             def prepare() -> Callable[[], Losses]:
                 _state_of(visitor)  # The ACLs may have changed in the meantime.
-                reading = visitor.watcher.picture().reading
+                reading = visitor.watcher.snapshot().reading
                 known = msgspec.structs.replace(evidence, fencings=tuple(reading.live.fencing if reading.live else ()))
                 return partial(losses, reading.document, known, reading.at, nightly)
 
@@ -127,7 +127,7 @@ class DrillRoutes:
 
 def _state_of(visitor: RequestContext) -> object:
     """Return a value that identifies the current CIB. Raise Failure if the user cannot read all of it."""
-    reading = visitor.watcher.picture().reading
+    reading = visitor.watcher.snapshot().reading
     if reading.part is not None:
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "the drill requires read access to the whole CIB")
     return reading.document.version, 0 if reading.live else reading.document.digest()
@@ -135,13 +135,13 @@ def _state_of(visitor: RequestContext) -> object:
 
 async def _gathered(feed: ClusterFeed) -> tuple[Evidence, Drilled | None]:
     """Collect recorded starts, fence tests and the last nightly drill from the members that respond."""
-    turns, status = asyncio.Semaphore(AT_ONCE), feed.contact.messaging
+    turns, status = asyncio.Semaphore(PARALLEL_NODES_MAX), feed.contact.messaging
     starts: list[Starts] = []
     checks: list[FencingChecked] = []
 
     async def ask(member: str) -> Drilled | None:
         async with turns:
-            asked = feed.account(member, ONLY_STARTS), feed.last_check(member), feed.last_drill(member)
+            asked = feed.node_incidents(member, ONLY_STARTS), feed.last_check(member), feed.last_drill(member)
             account, check, drilled = await asyncio.gather(*asked)
         starts.extend([account.starts] if isinstance(account, NodeIncidents) and account.starts else ())
         checks.extend([check] if check else ())

@@ -15,7 +15,7 @@ from starlette.routing import Route
 from console.answers.findings import Health
 from console.answers.nodes import Node
 from console.answers.overview import Overview
-from console.page_thread import Engine
+from console.page_thread import PageThread
 from console.web.head_values import Head
 from console.web.pages import render
 from console.web.problems import API
@@ -47,27 +47,27 @@ class Seen(msgspec.Struct, frozen=True):
     """The errors from the nodes that had no current data."""
 
 
-class Elsewhere:
+class PeerStatusRoutes:
     """The page and API endpoint for the status from other nodes."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
         self._seen: dict[str, tuple[float, asyncio.Task[Seen]]] = {}
         """The start time and task of each user's latest query."""
 
     def routes(self) -> list[Route]:
-        return [Route("/elsewhere", self._show), Route(f"{API}v1/elsewhere", self._tell)]
+        return [Route("/elsewhere", self._show), Route(f"{API}v1/elsewhere", self._get_json)]
 
     async def _show(self, request: Request) -> Response:
         seen = await self._ask(request)
 
         def make() -> str:
-            head = self._head(context_of(request).watcher.picture(), request)
+            head = self._head(context_of(request).watcher.snapshot(), request)
             return render("elsewhere.html", place="/elsewhere", seen=seen, **head)
 
         return HTMLResponse(await self._engine.run(make))
 
-    async def _tell(self, request: Request) -> Response:
+    async def _get_json(self, request: Request) -> Response:
         return Response(msgspec.json.encode(await self._ask(request)), media_type="application/json")
 
     async def _ask(self, request: Request) -> Seen:
@@ -77,14 +77,14 @@ class Elsewhere:
             raise HTTPException(404, "This console shows a file or report, so there are no other nodes to query")
         self._seen = {user: (at, task) for user, (at, task) in self._seen.items() if at > now - _KEPT_S}
         if visitor.user not in self._seen:
-            self._seen[visitor.user] = now, asyncio.create_task(self._look(visitor))
+            self._seen[visitor.user] = now, asyncio.create_task(self._query_peers(visitor))
         return await asyncio.shield(self._seen[visitor.user][1])
 
-    async def _look(self, visitor: RequestContext) -> Seen:
+    async def _query_peers(self, visitor: RequestContext) -> Seen:
         def others() -> list[str]:
-            picture = visitor.watcher.picture()
+            picture = visitor.watcher.snapshot()
             own = picture.contact.node if picture.contact is not None else ""
-            return [each.name for each in picture.glance.nodes if each.kind == "cluster" and each.name != own]
+            return [each.name for each in picture.brief_status.nodes if each.kind == "cluster" and each.name != own]
 
         names = await self._engine.run(others)
         answers = await asyncio.gather(*(_answer(visitor, name, "cluster", Overview) for name in names))

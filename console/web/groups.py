@@ -20,7 +20,7 @@ class Groups:
         self._known: dict[str, tuple[float, tuple[str, ...]]] = {}
         self._asking: dict[str, asyncio.Task[None]] = {}
 
-    async def of(self, users: Iterable[str]) -> dict[str, tuple[str, ...]]:
+    async def lookup(self, users: Iterable[str]) -> dict[str, tuple[str, ...]]:
         """Return the groups of each user."""
         names, now = list(users), time.monotonic()
         old = [name for name in names if self._known.get(name, (0.0, ()))[0] <= now]

@@ -65,7 +65,7 @@ class RequestGuard:
         request, cookie = Request(scope, receive), ""
         answer = self._refusal(request)
         if answer is None and not path_of(request).startswith(STATIC):
-            found = await self._entrance.let_in(request)
+            found = await self._entrance.authenticate(request)
             if isinstance(found, RequestContext):
                 cookie = found.cookie
                 await self._serve(found, request, guarded)
@@ -78,15 +78,15 @@ class RequestGuard:
         scope, path = request.scope, path_of(request)
         caller = scope.get("state", {}).get(CALLER)
         if isinstance(caller, Caller):
-            caller.is_known()
+            caller.mark_authenticated()
         request.state.visitor = visitor
         try:
             if not visitor.session:  # The single-user console has no quotas.
                 await self._answer(visitor, request, send)
                 return
-            async with self._shares.one(visitor.session, path):
+            async with self._shares.reserve(visitor.session, path):
                 await self._answer(visitor, request, send)
-        except TooMuch as error:
+        except QuotaExceeded as error:
             refused = problem(path, 429, str(error), "Try again in a moment.")
             refused.headers["retry-after"] = str(error.wait_s)
             if request.method == "GET":
@@ -115,13 +115,13 @@ class RequestGuard:
                 "This console does not accept the requested host name",
                 f"Use one of these addresses: {', '.join(self._hosts)}",
             )
-        if request.method not in _READING and not _is_from_here(request):
+        if request.method not in _READING and not _is_same_origin(request):
             text = "API clients must send an 'Authorization' header, or an 'Origin' header with the console's URL."
             return problem(path, 403, "Cross-origin request rejected", text)
         return None
 
 
-def _is_from_here(request: Request) -> bool:
+def _is_same_origin(request: Request) -> bool:
     """Return whether a request comes from the console's own pages or from an API client with credentials."""
     headers = request.headers
     if "sec-fetch-site" in headers:
@@ -237,7 +237,7 @@ Pages are exempt, because they always respond within seconds and must not delay 
 """
 
 
-class TooMuch(Exception):
+class QuotaExceeded(Exception):
     """Raised when a quota is exceeded. `wait_s` is the suggested retry delay."""
 
     def __init__(self, text: str, wait_s: int = 1) -> None:
@@ -265,9 +265,9 @@ class LoginQuotas:
         self._previews = asyncio.Semaphore(PREVIEWS_MAX)
 
     @asynccontextmanager
-    async def one(self, login: str, path: str) -> AsyncIterator[None]:
-        """Reserve quota for the duration of one request. Raises `TooMuch`."""
-        mine = self._taken(login)
+    async def reserve(self, login: str, path: str) -> AsyncIterator[None]:
+        """Reserve quota for the duration of one request. Raises `QuotaExceeded`."""
+        mine = self._charge(login)
         mine.open += 1
         try:
             if path == STREAM:
@@ -281,7 +281,7 @@ class LoginQuotas:
         finally:
             mine.open -= 1
 
-    def _taken(self, login: str) -> _Login:
+    def _charge(self, login: str) -> _Login:
         """Charge one request to a session's rate limit and return its usage record."""
         now = self._clock()
         if login not in self._logins:
@@ -290,14 +290,14 @@ class LoginQuotas:
         mine = self._logins[login]
         mine.left, mine.at = min(self._rate, mine.left + (now - mine.at) * self._rate), now
         if mine.left < 1:
-            raise TooMuch(f"Rate limit exceeded: more than {self._rate} requests per second")
+            raise QuotaExceeded(f"Rate limit exceeded: more than {self._rate} requests per second")
         mine.left -= 1
         return mine
 
     @asynccontextmanager
     async def _stream(self, mine: _Login) -> AsyncIterator[None]:
         if mine.streams >= STREAMS_MAX:
-            raise TooMuch(f"This session already has {STREAMS_MAX} open event streams", 5)
+            raise QuotaExceeded(f"This session already has {STREAMS_MAX} open event streams", 5)
         mine.streams += 1
         try:
             yield
@@ -315,7 +315,7 @@ class LoginQuotas:
                         await turn.acquire()
                         taken += 1
             except TimeoutError:
-                raise TooMuch("Too many previews are running", 5) from None
+                raise QuotaExceeded("Too many previews are running", 5) from None
             yield
         finally:
             for turn in turns[:taken]:

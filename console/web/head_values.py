@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from starlette.requests import Request
 
-from console.picture import Picture
+from console.picture import Snapshot
 
-Head = Callable[[Picture, Request], dict[str, object]]
+Head = Callable[[Snapshot, Request], dict[str, object]]
 """A function that returns the template values for the page header and footer."""

@@ -14,18 +14,26 @@ from starlette.requests import Request
 from console.answers.findings import health
 from console.answers.resource_details import ResourceDetails, resource_details
 from console.history.cache import FileCache
-from console.history.changes import Changes, changes_in, compared, documents_of, for_others
-from console.history.decisions import Decision, decision_of, input_of
+from console.history.changes import Changes, changes_in, compared, documents_of, masked_for_peers
+from console.history.decisions import Decision, input_of, transition_details
 from console.history.log_lines import Lines, all_lines, lines_of
 from console.history.node_archive import NodeArchive
-from console.history.pictures import picture_of
-from console.history.report import ReportPart, part_of, whole
-from console.history.timeline import Story, story_of, together
-from console.history.undoing import Documents, Undoing
-from console.history.versions import Version, Versions, all_versions, covering, makers, number_of, versions_of
-from console.page_thread import Engine
-from console.web.asked_time import asked_frame, frame_in, wanted_in
-from console.web.cluster_history import HERE, ClusterHistory, HistoryPlace, path_here, place_of
+from console.history.pictures import snapshot_of
+from console.history.report import ReportPart, combine_report, part_of
+from console.history.timeline import Story, merge_timelines, node_timeline
+from console.history.undoing import Documents, RollbackActions
+from console.history.versions import (
+    Version,
+    Versions,
+    all_versions,
+    covering,
+    introducing_versions,
+    number_of,
+    versions_of,
+)
+from console.page_thread import PageThread
+from console.web.asked_time import forwarded_range, requested_filter, requested_range
+from console.web.cluster_history import HERE, ClusterHistory, HistoryScope, history_scope, path_here
 from console.web.request_context import context_of
 from manage.ground.failure import Failure
 from manage.simulation.explanation import text_lines
@@ -36,7 +44,7 @@ MAKERS_S = 0.5
 """How long the Status page waits to find out who requested a standby or maintenance."""
 
 
-class Then(Struct, frozen=True):
+class PastPlacement(Struct, frozen=True):
     """A resource's state and placement explanation in a past transition."""
 
     id: str
@@ -56,40 +64,40 @@ class ReportDownload(Struct, frozen=True):
     content: bytes
 
 
-class HistoryAnswers:
+class HistoryQueries:
     """Runs history queries as the requesting user. Methods raise Failure, or HTTPException for invalid parameters."""
 
-    def __init__(self, engine: Engine, undoing: Undoing) -> None:
+    def __init__(self, engine: PageThread, undoing: RollbackActions) -> None:
         self._engine, self._undoing = engine, undoing
         self._everywhere = ClusterHistory()
         self._memory = FileCache()
         self._made: tuple[tuple[int, int], list[Version]] = (-1, 0), []
         """The newest version number and the cached list of this node's configuration versions."""
 
-    async def place(self, request: Request) -> HistoryPlace:
+    async def place(self, request: Request) -> HistoryScope:
         """Return the nodes or report from which history is available."""
         visitor = context_of(request)
-        return await self._everywhere.whole(await self._engine.run(lambda: place_of(visitor)))
+        return await self._everywhere.with_report_end(await self._engine.run(lambda: history_scope(visitor)))
 
-    async def story(self, request: Request) -> Story:
+    async def timeline(self, request: Request) -> Story:
         """Return the event timeline for the requested time range."""
         place = await self.place(request)
-        wanted = wanted_in(request, place)
-        path = path_here("history", **asked_frame(request, place), kind=",".join(wanted.kinds))
+        wanted = requested_filter(request, place)
+        path = path_here("history", **forwarded_range(request, place), kind=",".join(wanted.kinds))
         found = await self._everywhere.ask(
-            request, place, path, Story, lambda archive: story_of(archive, wanted, self._memory)
+            request, place, path, Story, lambda archive: node_timeline(archive, wanted, self._memory)
         )
         if HERE in request.query_params and found.parts:
             return found.parts[0]
-        return together(found.parts, wanted, found.missing)
+        return merge_timelines(found.parts, wanted, found.missing)
 
     async def lines(self, request: Request) -> Lines:
         """Return the log entries of all nodes, or of the node in the query string."""
         place = await self.place(request)
-        since, until = frame_in(request, place)
+        since, until = requested_range(request, place)
         given = request.query_params
         everything, node = bool(given.get("all")), given.get("node", "")
-        path = path_here("log", **asked_frame(request, place), all=given.get("all"))
+        path = path_here("log", **forwarded_range(request, place), all=given.get("all"))
 
         def own(archive: NodeArchive) -> Lines:
             return lines_of(archive, since, until, everything=everything)
@@ -102,7 +110,7 @@ class HistoryAnswers:
     async def report(self, request: Request) -> ReportDownload | ReportPart:
         """Build a report in the format of `crm report`. Another console receives only this node's part."""
         place = await self.place(request)
-        since, until = frame_in(request, place)
+        since, until = requested_range(request, place)
         current = b"" if place.source is not None else await self._engine.run(lambda: _document(request))
         found = await self._everywhere.ask(
             request, place, path_here("report", since=since, until=until), ReportPart,
@@ -111,7 +119,7 @@ class HistoryAnswers:
         if HERE in request.query_params and found.parts:
             return found.parts[0]
         name = f"report-{datetime.fromtimestamp(until, place.zone):%Y-%m-%d-%H%M}"
-        content = await self._everywhere.reader.run(lambda: whole(found.parts, found.missing, name, until))
+        content = await self._everywhere.reader.run(lambda: combine_report(found.parts, found.missing, name, until))
         return ReportDownload(f"{name}.tar.gz", content)
 
     async def decision(self, request: Request) -> Decision:
@@ -120,10 +128,10 @@ class HistoryAnswers:
         path = path_here(f"transitions/{quote(f'{node}:{number}', safe='')}")
         return await self._everywhere.ask_one(
             request, place, node, path, Decision,
-            lambda archive: decision_of(archive, number, self._memory),
+            lambda archive: transition_details(archive, number, self._memory),
         )  # fmt: skip
 
-    async def then(self, request: Request) -> Then:
+    async def past_placement(self, request: Request) -> PastPlacement:
         """Explain a resource's placement in a past transition, optionally for one node."""
         place, (node, number) = await self.place(request), _decision_in(request)
         resource, about = request.path_params["resource"], request.query_params.get("node", "")
@@ -131,14 +139,14 @@ class HistoryAnswers:
             f"transitions/{quote(f'{node}:{number}', safe='')}/explanation/{quote(resource, safe='')}", node=about
         )
 
-        def own(archive: NodeArchive) -> Then:
+        def own(archive: NodeArchive) -> PastPlacement:
             file = input_of(archive, number)
-            picture = picture_of(archive, file, self._memory)
+            picture = snapshot_of(archive, file, self._memory)
             details = resource_details(picture, resource)
             lines = text_lines(picture.explanation(resource, about))
-            return Then(f"{node}:{number}", picture.at, about, lines, details)
+            return PastPlacement(f"{node}:{number}", picture.at, about, lines, details)
 
-        return await self._everywhere.ask_one(request, place, node, path, Then, own)
+        return await self._everywhere.ask_one(request, place, node, path, PastPlacement, own)
 
     async def versions(self, request: Request) -> Versions:
         """Return the archived configuration versions of all nodes."""
@@ -150,7 +158,7 @@ class HistoryAnswers:
         missing = [*found.missing, *(one for part in found.parts for one in part.missing)]
         return Versions(all_versions(part.versions for part in found.parts), missing)
 
-    async def makers(self, request: Request) -> dict[str, Version]:
+    async def causing_versions(self, request: Request) -> dict[str, Version]:
         """Return the configuration versions that caused current findings, if the local archive provides them
         quickly.
         """
@@ -159,12 +167,14 @@ class HistoryAnswers:
         def wanted() -> tuple[set[str], tuple[int, int]]:
             picture = visitor.watcher.overview()
             deeds = {each.deed for each in health(picture).findings if each.deed and picture.is_whole}
-            return deeds, number_of(picture.glance.summary.state)
+            return deeds, number_of(picture.brief_status.summary.state)
 
         deeds, in_force = await self._engine.run(wanted)
         try:
             if deeds and self._made[0] != in_force:
-                shelves = await self._everywhere.shelves(request, await self._engine.run(lambda: place_of(visitor)))
+                shelves = await self._everywhere.local_archives(
+                    request, await self._engine.run(lambda: history_scope(visitor))
+                )
                 reading = self._everywhere.reader.run(
                     lambda: all_versions(versions_of(each, self._memory) for each in shelves)
                 )
@@ -172,12 +182,12 @@ class HistoryAnswers:
                 self._made = number_of(found[0].version) if found else in_force, found
         except (Failure, TimeoutError):
             return {}
-        return makers(deeds, self._made[1]) if self._made[0] == in_force else {}
+        return introducing_versions(deeds, self._made[1]) if self._made[0] == in_force else {}
 
     async def documents(self, request: Request) -> Documents:
         """Return a locally archived version for another console, with secrets masked."""
         place = await self.place(request)
-        return for_others(await self._documents(request, place, place.node, request.path_params["version"]))
+        return masked_for_peers(await self._documents(request, place, place.node, request.path_params["version"]))
 
     async def changes(self, request: Request) -> Changes:
         """Return a version's diff and undo options, and cache the version so that the user can undo it."""
@@ -198,12 +208,12 @@ class HistoryAnswers:
             document, masked = second.after.encode(), second.masked
         return await self._everywhere.reader.run(lambda: compared(told, found, other, document, masked=masked))
 
-    async def _version(self, request: Request, place: HistoryPlace, version: Version) -> Documents:
+    async def _version(self, request: Request, place: HistoryScope, version: Version) -> Documents:
         """Fetch a version and its predecessor from a node that archived them."""
         found = await self._documents(request, place, version.kept_by[0], version.version)
         return replace(found, version=version)
 
-    async def _documents(self, request: Request, place: HistoryPlace, node: str, name: str) -> Documents:
+    async def _documents(self, request: Request, place: HistoryScope, node: str, name: str) -> Documents:
         path = path_here(f"versions/{quote(name, safe='')}/documents")
         return await self._everywhere.ask_one(
             request, place, node, path, Documents, lambda archive: documents_of(archive, name, self._memory)
@@ -213,14 +223,14 @@ class HistoryAnswers:
 def _document(request: Request) -> bytes:
     """Return the current CIB, or empty bytes if it is unavailable."""
     try:
-        return context_of(request).watcher.picture().reading.document.to_bytes()
+        return context_of(request).watcher.snapshot().reading.document.to_bytes()
     except Failure:
         return b""
 
 
 def _configuration(request: Request) -> tuple[bytes, bool]:
     """Return the active configuration and whether the user can change it."""
-    picture = context_of(request).watcher.picture()
+    picture = context_of(request).watcher.snapshot()
     return picture.reading.document.to_bytes_without_status(), not picture.read_only
 
 

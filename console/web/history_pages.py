@@ -12,13 +12,13 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
 from console.answers.last_operations import events
-from console.history.undoing import GO_BACK, TAKE_BACK, Undoing
-from console.page_thread import Engine
-from console.picture import Picture
-from console.web.asked_time import frame_in, kinds_in
-from console.web.cluster_history import HistoryPlace
+from console.history.undoing import ROLL_BACK, UNDO_VERSION, RollbackActions
+from console.page_thread import PageThread
+from console.picture import Snapshot
+from console.web.asked_time import kinds_in, requested_range
+from console.web.cluster_history import HistoryScope
 from console.web.head_values import Head
-from console.web.history import HistoryAnswers, ReportDownload
+from console.web.history import HistoryQueries, ReportDownload
 from console.web.pages import render
 from console.web.problems import API, problem
 from console.web.request_context import context_of
@@ -45,17 +45,17 @@ Asked = Callable[[Request], Awaitable[object]]
 Values = dict[str, object]
 
 
-class Past:
+class HistoryRoutes:
     """The pages and API endpoints for cluster history."""
 
-    def __init__(self, engine: Engine, head: Head, undoing: Undoing) -> None:
+    def __init__(self, engine: PageThread, head: Head, undoing: RollbackActions) -> None:
         self._engine, self._head = engine, head
-        self._history = HistoryAnswers(engine, undoing)
+        self._history = HistoryQueries(engine, undoing)
 
     def routes(self) -> list[Route]:
         asked, decision = self._history, "/transitions/{decision}"
         return [
-            Route(HISTORY, self._story),
+            Route(HISTORY, self._timeline),
             Route(f"{HISTORY}/log", self._page("history_log.html", self._lines)),
             Route(f"{HISTORY}/versions", self._page("history_versions.html", self._versions)),
             Route(f"{HISTORY}/versions/{{version}}", self._page("history_version.html", self._changes)),
@@ -63,19 +63,19 @@ class Past:
             Route(f"{HISTORY}{decision}/why", _chosen),
             Route(f"{HISTORY}{decision}/{{resource:path}}", self._page("history_then.html", self._then)),
             Route(f"{API}v1/report", self._report),
-            _data("/history", asked.story),
+            _data("/history", asked.timeline),
             _data("/log", asked.lines),
             _data("/transitions", self._transitions),
             _data(decision, asked.decision),
-            _data(f"{decision}/explanation/{{resource:path}}", asked.then),
+            _data(f"{decision}/explanation/{{resource:path}}", asked.past_placement),
             _data("/versions", asked.versions),
             _data("/versions/{version}/changes", asked.changes),
             _data("/versions/{version}/documents", asked.documents),
         ]
 
-    async def makers(self, request: Request) -> Values:
+    async def causing_versions(self, request: Request) -> Values:
         """Return the template values that link findings on the Status page to configuration versions."""
-        return {"makers": await self._history.makers(request)}
+        return {"makers": await self._history.causing_versions(request)}
 
     def _page(self, template: str, make: Callable[[Request], Awaitable[Values]]) -> Callable[..., Awaitable[Response]]:
         async def show(request: Request) -> Response:
@@ -88,26 +88,26 @@ class Past:
 
     async def _show(self, request: Request, template: str, values: Values) -> Response:
         def make() -> Response:
-            picture = context_of(request).watcher.picture()
+            picture = context_of(request).watcher.snapshot()
             return HTMLResponse(render(template, place=HISTORY, **{**self._head(picture, request), **values}))
 
         return await self._engine.run(make)
 
-    async def _story(self, request: Request) -> Response:
+    async def _timeline(self, request: Request) -> Response:
         place = await self._history.place(request)
         values: Values = {"story": None, "why_not": "", "events": [], **_asked(request, place)}
         try:
-            values["story"] = await self._history.story(request)
+            values["story"] = await self._history.timeline(request)
         except Failure as error:
             if error.rc not in NO_FILES:
                 return _refusal(request, error)
             values["why_not"] = error.text
-            values["events"] = await self._engine.run(lambda: _operations(context_of(request).watcher.picture()))
+            values["events"] = await self._engine.run(lambda: _operations(context_of(request).watcher.snapshot()))
         return await self._show(request, "history.html", values)
 
     async def _lines(self, request: Request) -> Values:
         place = await self._history.place(request)
-        since, until = frame_in(request, place)
+        since, until = requested_range(request, place)
         return {
             "found": await self._history.lines(request),
             "since": since,
@@ -125,13 +125,13 @@ class Past:
     async def _changes(self, request: Request) -> Values:
         found = await self._history.changes(request)
         orders = {order.action: order for order in found.orders}
-        return {"found": found, "take_back": orders.get(TAKE_BACK), "go_back": orders.get(GO_BACK)}
+        return {"found": found, "take_back": orders.get(UNDO_VERSION), "go_back": orders.get(ROLL_BACK)}
 
     async def _decision(self, request: Request) -> Values:
         return {"found": await self._history.decision(request)}
 
     async def _then(self, request: Request) -> Values:
-        return {"found": await self._history.then(request)}
+        return {"found": await self._history.past_placement(request)}
 
     async def _report(self, request: Request) -> Response:
         try:
@@ -145,14 +145,14 @@ class Past:
 
     async def _transitions(self, request: Request) -> Values:
         """Return only the transitions in the timeline."""
-        story = await self._history.story(request)
+        story = await self._history.timeline(request)
         told = [one for one in story.happenings if one.kind == "transition"]
         return {"transitions": told, "since": story.since, "more": story.more, "missing": story.missing}
 
 
-def _asked(request: Request, place: HistoryPlace) -> Values:
+def _asked(request: Request, place: HistoryScope) -> Values:
     """Return the template values for the timeline's filter form."""
-    since, until = frame_in(request, place)
+    since, until = requested_range(request, place)
     given = request.query_params
     return {
         "since": since,
@@ -171,7 +171,7 @@ def _asked(request: Request, place: HistoryPlace) -> Values:
     }
 
 
-def _last_night(place: HistoryPlace) -> tuple[int, int]:
+def _last_night(place: HistoryScope) -> tuple[int, int]:
     """Return the current or most recent period from 18:00 to 08:00."""
     now = datetime.fromtimestamp(place.now, place.zone)
     evening = now.replace(hour=18, minute=0, second=0, microsecond=0) - timedelta(days=now.hour < 18)
@@ -184,12 +184,12 @@ def _given(request: Request, *names: str) -> str:
     return f"&{urlencode(found)}" if found else ""
 
 
-def _local(at: float, place: HistoryPlace) -> str:
+def _local(at: float, place: HistoryScope) -> str:
     """Format a time for a datetime-local input."""
     return datetime.fromtimestamp(int(at), place.zone).strftime("%Y-%m-%dT%H:%M:%S")
 
 
-def _operations(picture: Picture) -> object:
+def _operations(picture: Snapshot) -> object:
     return events(picture.status, limit=_EVENTS_MAX)
 
 

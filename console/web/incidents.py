@@ -10,10 +10,10 @@ from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from console.answers.availability_chart import availability_chart
-from console.answers.incidents import Record, record, told
-from console.page_thread import Engine
-from console.web.asked_time import frame_in
-from console.web.cluster_history import HistoryPlace, place_of
+from console.answers.incidents import Record, incident_view, record
+from console.page_thread import PageThread
+from console.web.asked_time import requested_range
+from console.web.cluster_history import HistoryScope, history_scope
 from console.web.head_values import Head
 from console.web.history_pages import HISTORY
 from console.web.pages import render
@@ -21,7 +21,7 @@ from console.web.problems import API
 from console.web.request_context import context_of
 from crmd.incidents.files import NodeIncidents
 from ipc import exit_codes
-from manage.actions.other_nodes import AT_ONCE
+from manage.actions.other_nodes import PARALLEL_NODES_MAX
 from manage.ground.failure import Failure
 from manage.history import incidents
 
@@ -38,14 +38,14 @@ Nodes detect it at different times, and their clocks differ.
 class IncidentRoutes:
     """The pages and API endpoint for incidents and availability."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
         return [
             Route(PLACE, self._all),
             Route(f"{PLACE}/{{began:int}}", self._one),
-            Route(f"{API}v1/incidents", self._tell),
+            Route(f"{API}v1/incidents", self._get_json),
         ]
 
     async def _all(self, request: Request) -> Response:
@@ -56,7 +56,7 @@ class IncidentRoutes:
         summary = await self._record(request, found)
         return await self._page(request, "incidents.html", found=summary, chart=chart, **chosen)
 
-    async def _tell(self, request: Request) -> Response:
+    async def _get_json(self, request: Request) -> Response:
         _, found = await self._in_range(request)
         return Response(msgspec.json.encode(await self._record(request, found)), media_type="application/json")
 
@@ -67,16 +67,16 @@ class IncidentRoutes:
         near = min(found.incidents, key=lambda each: abs(each.began - began), default=None)
         if near is None or abs(near.began - began) > _SAME_MS:
             raise Failure(exit_codes.NO_SUCH, "no reachable node has recorded an incident at that time")
-        return await self._page(request, "incident.html", it=told(near, now))
+        return await self._page(request, "incident.html", it=incident_view(near, now))
 
-    async def _place(self, request: Request) -> HistoryPlace:
-        return await self._engine.run(lambda: place_of(context_of(request)))
+    async def _place(self, request: Request) -> HistoryScope:
+        return await self._engine.run(lambda: history_scope(context_of(request)))
 
     async def _in_range(self, request: Request) -> tuple[int, incidents.Incidents]:
         """Return the requested start in milliseconds and the incidents. Future time must not count as available."""
         place = await self._place(request)
         since, until = (
-            frame_in(request, place) if request.query_params.get("since") else (place.now - _USUAL_S, place.now)
+            requested_range(request, place) if request.query_params.get("since") else (place.now - _USUAL_S, place.now)
         )
         if place.source is None:
             until = min(until, place.now)
@@ -85,7 +85,7 @@ class IncidentRoutes:
     async def _record(self, request: Request, found: incidents.Incidents) -> Record:
         return await self._engine.run(lambda: record(found, request.query_params.get("text", "").strip()))
 
-    async def _gather(self, request: Request, place: HistoryPlace, since: int, until: int) -> incidents.Incidents:
+    async def _gather(self, request: Request, place: HistoryScope, since: int, until: int) -> incidents.Incidents:
         """Collect the incidents of all nodes.
 
         Raise Failure if they are unavailable or the user cannot read the whole CIB.
@@ -101,14 +101,14 @@ class IncidentRoutes:
         if sight.follower.is_part:
             text = "viewing incidents requires read access to the whole CIB"
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
-        turns = asyncio.Semaphore(AT_ONCE)
+        turns = asyncio.Semaphore(PARALLEL_NODES_MAX)
 
         async def ask(node: str) -> NodeIncidents | str:
             async with turns:
-                return await sight.follower.account(node, since)
+                return await sight.follower.node_incidents(node, since)
 
         asked = dict(zip(place.nodes, await asyncio.gather(*map(ask, place.nodes)), strict=True))
-        return await self._engine.run(lambda: incidents.together(asked, since, until))
+        return await self._engine.run(lambda: incidents.merge_records(asked, since, until))
 
     async def _page(self, request: Request, template: str, **values: object) -> Response:
         def make() -> str:

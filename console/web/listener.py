@@ -9,7 +9,7 @@ import socket
 from uvicorn import Server
 
 from console.web.connection_limits import Caller, ConnectionLimits
-from console.web.server import PatientProtocol
+from console.web.server import HeaderTimeoutProtocol
 from crmd.remote_access.limits import block_of
 
 HANDSHAKE_S = 10.0
@@ -20,7 +20,7 @@ _HEAD_BYTES = 16 << 10
 _HOST = re.compile(rb"\r\nhost: *([\w.:\[\]-]{1,260})\r\n", re.IGNORECASE)
 
 
-async def let_callers_in(listener: socket.socket, server: Server, callers: ConnectionLimits) -> None:
+async def accept_connections(listener: socket.socket, server: Server, callers: ConnectionLimits) -> None:
     """Accept connections and pass them to the HTTP server until cancelled."""
     listener.setblocking(False)
     loop = asyncio.get_running_loop()
@@ -31,26 +31,26 @@ async def let_callers_in(listener: socket.socket, server: Server, callers: Conne
         except OSError:
             await asyncio.sleep(PAUSE_S)
             continue
-        caller = callers.comes(block_of(str(address[0])))
+        caller = callers.admit(block_of(str(address[0])))
         if caller is None:
             accepted.close()
             continue
-        task = asyncio.create_task(_greet(accepted, server, caller))
+        task = asyncio.create_task(_attach(accepted, server, caller))
         greeting.add(task)
         task.add_done_callback(greeting.discard)
 
 
-async def _greet(accepted: socket.socket, server: Server, caller: Caller) -> None:
+async def _attach(accepted: socket.socket, server: Server, caller: Caller) -> None:
     """Attach a connection to the server with a TLS handshake timeout. Redirect plain HTTP to HTTPS."""
     config = server.config
-    protocol = PatientProtocol(config, server.server_state, {}, caller=caller)
+    protocol = HeaderTimeoutProtocol(config, server.server_state, {}, caller=caller)
     loop = asyncio.get_running_loop()
     try:
         if config.ssl is None:
             await loop.connect_accepted_socket(lambda: protocol, accepted)
-        elif await _speaks_plainly(accepted):
-            await _lead_to_https(accepted)
-            caller.leaves()
+        elif await _is_plain_http(accepted):
+            await _redirect_to_https(accepted)
+            caller.release()
             accepted.close()
         else:
             await loop.connect_accepted_socket(
@@ -58,11 +58,11 @@ async def _greet(accepted: socket.socket, server: Server, caller: Caller) -> Non
                 ssl_handshake_timeout=HANDSHAKE_S, ssl_shutdown_timeout=SHUTDOWN_S,
             )  # fmt: skip
     except OSError:
-        caller.leaves()
+        caller.release()
         accepted.close()
 
 
-async def _speaks_plainly(accepted: socket.socket) -> bool:
+async def _is_plain_http(accepted: socket.socket) -> bool:
     """Return whether the client sent plain HTTP instead of TLS. Raise OSError on an error or timeout."""
     loop, readable = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(accepted, readable.set)
@@ -73,7 +73,7 @@ async def _speaks_plainly(accepted: socket.socket) -> bool:
     return accepted.recv(1, socket.MSG_PEEK).isalpha()
 
 
-async def _lead_to_https(accepted: socket.socket) -> None:
+async def _redirect_to_https(accepted: socket.socket) -> None:
     """Redirect a plain HTTP request to the HTTPS start page on the same host. Raises OSError."""
     loop = asyncio.get_running_loop()
     host = _HOST.search(await loop.sock_recv(accepted, _HEAD_BYTES))

@@ -23,8 +23,8 @@ from console.web.bodies import form_of
 from console.web.own_login import ENTER, cookie_of
 from console.web.pages import render
 from console.web.problems import API, path_of, problem
-from console.web.request_context import RequestContext, place_of
-from console.web.subjects import COOKIE, Subjects
+from console.web.request_context import RequestContext, current_url
+from console.web.subjects import COOKIE, Subscriptions
 from ipc import exit_codes
 
 LOGIN, LOGOUT = "/login", "/logout"
@@ -41,12 +41,12 @@ _WITHOUT_TLS = (
 class NodeAuthenticator:
     """Authenticates each request through the privileged process."""
 
-    def __init__(self, privileged: PrivilegedClient, subjects: Subjects) -> None:
+    def __init__(self, privileged: PrivilegedClient, subjects: Subscriptions) -> None:
         self._privileged, self._subjects = privileged, subjects
-        self._programs = Programs(privileged)
+        self._programs = ApiSessions(privileged)
         self._farewells = Logouts(privileged)
 
-    async def let_in(self, request: Request) -> RequestContext | Response:
+    async def authenticate(self, request: Request) -> RequestContext | Response:
         path, token = path_of(request), cookie_of(request, COOKIE)
         if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):
             return problem(path, 403, "Logging in requires HTTPS", _WITHOUT_TLS)
@@ -56,24 +56,24 @@ class NodeAuthenticator:
             return await self._log_in(request, token)
         if path == LOGOUT and request.method == "POST":
             await self._log_out(request, token)
-            return RedirectResponse(LOGIN, 303, {"set-cookie": _kept("", 0)})
+            return RedirectResponse(LOGIN, 303, {"set-cookie": _session_cookie("", 0)})
         if path == LOOK and request.method == "POST":
             return await self._switch(request, token)
         if "authorization" in request.headers:
-            known = await self._programs.known(request, address_of(request))
+            known = await self._programs.authenticate(request, address_of(request))
             if not isinstance(known, LoggedIn):
                 return _refusal(request, known)
-            return await self._subjects.visitor(known, known.token, address_of(request))
+            return await self._subjects.request_context(known, known.token, address_of(request))
         found = await self._privileged.check(token) if token else None
         if path == ASKED:
             has_ended = isinstance(found, Refused) and found.reason == "ended"
             return problem(path, 410, "This session was revoked") if has_ended else Response(status_code=204)
         if not isinstance(found, LoggedIn):
             return _refusal(request, None)
-        visitor = await self._subjects.visitor(found, found.token or token, address_of(request))
-        self._farewells.meet(found, found.token or token, visitor)
-        visitor = replace(visitor, here=place_of(request))
-        return replace(visitor, cookie=_kept(found.token, VALID_S)) if found.token else visitor
+        visitor = await self._subjects.request_context(found, found.token or token, address_of(request))
+        self._farewells.check_with_peers(found, found.token or token, visitor)
+        visitor = replace(visitor, here=current_url(request))
+        return replace(visitor, cookie=_session_cookie(found.token, VALID_S)) if found.token else visitor
 
     async def _enter(self, request: Request, word: str, token: str) -> LoggedIn | Refused:
         looks_only = await self._looks_only(request, token, "root")
@@ -109,9 +109,9 @@ class NodeAuthenticator:
         known = await self._privileged.check(token)
         if not isinstance(known, LoggedIn):
             return
-        visitor = await self._subjects.visitor(known, token, address_of(request))
+        visitor = await self._subjects.request_context(known, token, address_of(request))
         await self._privileged.log_out(token)
-        self._farewells.leave(known, visitor)
+        self._farewells.broadcast(known, visitor)
 
     async def _switch(self, request: Request, token: str) -> Response:
         form = await _form(request)
@@ -125,7 +125,7 @@ class NodeAuthenticator:
     async def _answered(self, answer: LoggedIn | Refused, to: str, user: str = "") -> Response:
         """Redirect to the requested page after a successful login, or show the form with the error."""
         if isinstance(answer, LoggedIn):
-            return RedirectResponse(to, 303, {"set-cookie": _kept(answer.token, VALID_S)})
+            return RedirectResponse(to, 303, {"set-cookie": _session_cookie(answer.token, VALID_S)})
         page = await self._page(to, user, answer.text, 429 if answer.reason == "wait" else 403)
         if answer.wait_s:
             page.headers["retry-after"] = str(answer.wait_s)
@@ -168,7 +168,7 @@ async def _form(request: Request) -> dict[str, str] | Response:
         return problem(path_of(request), error.status_code, error.detail)
 
 
-def _kept(token: str, duration_s: int) -> str:
+def _session_cookie(token: str, duration_s: int) -> str:
     """Return the Set-Cookie value for a session. A duration of 0 deletes the cookie."""
     return f"{COOKIE}={token}; Max-Age={duration_s}; Path=/; Secure; HttpOnly; SameSite=Lax"
 
@@ -215,7 +215,7 @@ REMEMBERED_MAX = 100
 """The maximum number of cached API client sessions."""
 
 
-class Programs:
+class ApiSessions:
     """Caches the sessions of API clients, so that each request does not need a new login."""
 
     def __init__(self, privileged: PrivilegedClient) -> None:
@@ -224,7 +224,7 @@ class Programs:
         self._sessions: dict[bytes, str] = {}
         """Session tokens, keyed by a digest of the Authorization header."""
 
-    async def known(self, request: Request, address: str) -> LoggedIn | Refused | None:
+    async def authenticate(self, request: Request, address: str) -> LoggedIn | Refused | None:
         """Authenticate the Authorization header. Return None if it is malformed or its scheme is unsupported."""
         given = request.headers["authorization"]
         key = hmac.digest(self._key, given.encode(), "sha256")
@@ -270,7 +270,7 @@ class Logouts:
         self._seen: dict[str, None] = {}
         self._tasks: set[asyncio.Task[object]] = set()
 
-    def meet(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
+    def check_with_peers(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
         """On a session's first request, check in the background whether another node has revoked it."""
         if known.session in self._seen or visitor.account is None:
             return
@@ -279,10 +279,10 @@ class Logouts:
             del self._seen[old]
         self._do(self._ask(visitor, token))
 
-    def leave(self, known: LoggedIn, visitor: RequestContext) -> None:
+    def broadcast(self, known: LoggedIn, visitor: RequestContext) -> None:
         """Forward a logout to the other nodes in the background."""
         if visitor.account is not None:
-            self._do(visitor.account.tell_others(Revocation("session", known.session)))
+            self._do(visitor.account.revoke_on_peers(Revocation("session", known.session)))
 
     async def _ask(self, visitor: RequestContext, token: str) -> None:
         assert visitor.account is not None

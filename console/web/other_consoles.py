@@ -110,7 +110,7 @@ async def ask_console(
         )
         raise UnreachableConsole(node, f"its certificate is not trusted ({error.verify_message}); {way}") from None
     except (OSError, ValueError) as error:
-        raise UnreachableConsole(node, _why(error)) from None
+        raise UnreachableConsole(node, _describe_error(error)) from None
     except (h11.RemoteProtocolError, h11.LocalProtocolError) as error:
         raise UnreachableConsole(node, f"invalid HTTP response: {error}") from None
     if status not in (200, 204):
@@ -120,7 +120,7 @@ async def ask_console(
     return answer
 
 
-def show_nodes(context: ssl.SSLContext, certificate: str) -> None:
+def use_node_certificate(context: ssl.SSLContext, certificate: str) -> None:
     """Configure SNI so that the server presents `certificate` to other nodes of its cluster."""
     for_nodes = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     for_nodes.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -178,7 +178,7 @@ def _text_in(descriptor: int) -> str:
         return file.read()
 
 
-def _why(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     """Describe a connection error for the user."""
     if isinstance(error, socket.gaierror):
         return "the host name cannot be resolved"

@@ -9,7 +9,7 @@ from http.cookies import CookieError, SimpleCookie
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 
-from console.picture import Watcher
+from console.picture import SnapshotCache
 from console.web.problems import path_of, problem
 from console.web.request_context import RequestContext
 from manage.backend import Backend
@@ -20,10 +20,10 @@ _BROWSERS_MAX = 20
 """The maximum number of logged-in browsers. The oldest is logged out when it is exceeded."""
 
 
-class OwnAuthenticator:
+class LocalAuthenticator:
     """Issues one-time login codes and recognises the browsers that have used them."""
 
-    def __init__(self, watcher: Watcher, name: str, tell: Callable[[str], None]) -> None:
+    def __init__(self, watcher: SnapshotCache, name: str, tell: Callable[[str], None]) -> None:
         """Issue the first code.
 
         `name` is the cookie name, which must be unique on the host. `tell` receives each new code.
@@ -40,7 +40,7 @@ class OwnAuthenticator:
         self._word = ""
         self._renew()
 
-    async def let_in(self, request: Request) -> RequestContext | Response:
+    async def authenticate(self, request: Request) -> RequestContext | Response:
         path = path_of(request)
         if path.startswith(ENTER) and request.method == "GET":
             cookie = self._enter(path.removeprefix(ENTER))

@@ -15,7 +15,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from cib.values.scalars import readable_interval
 from console.actions.orders import Order
 from console.answers.wording import begun
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 
@@ -60,7 +60,7 @@ def _day(at: int, zone: tzinfo) -> str:
 
 
 def _since(duration_s: int) -> str:
-    return f"{in_words(duration_s)} ago" if duration_s > 0 else "now"
+    return f"{human_duration(duration_s)} ago" if duration_s > 0 else "now"
 
 
 def _shared_domain(names: Sequence[str]) -> str:
@@ -69,7 +69,7 @@ def _shared_domain(names: Sequence[str]) -> str:
     return f".{domains.pop()}" if len(domains) == 1 and all(domains) and not names[0][:1].isdigit() else ""
 
 
-def _for_machines(at: int) -> str:
+def _iso_time(at: int) -> str:
     return datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
@@ -77,7 +77,7 @@ def _name_in_path(name: str) -> str:
     return quote(name, safe="")
 
 
-def address_of_order(order: Order, why: str = "") -> str:
+def preview_url(order: Order, why: str = "") -> str:
     """Return the URL of an action's preview page. `why` is the reason for a repeated confirmation."""
     given = {**msgspec.structs.asdict(order), "why": why}
     return f"/act?{urlencode({name: value for name, value in given.items() if value})}"
@@ -93,7 +93,7 @@ _PLACES = {
 """The URL prefix of an action's target, by the first component of the action name."""
 
 
-def _place_of_order(order: Order) -> str:
+def _target_url(order: Order) -> str:
     """Return the URL of the page for an action's target."""
     if " " in order.name:
         return "/resources"  # The action has several targets.
@@ -116,11 +116,11 @@ _TEMPLATES.filters |= {
     "since": _since,
     "begun": begun,
     "domain": _shared_domain,
-    "iso": _for_machines,
+    "iso": _iso_time,
     "path": _name_in_path,
-    "order": address_of_order,
-    "place": _place_of_order,
-    "duration": in_words,
+    "order": preview_url,
+    "place": _target_url,
+    "duration": human_duration,
     "interval": readable_interval,
 }
 _TEMPLATES.globals["static"] = _address

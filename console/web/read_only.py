@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from cib.access.lists import Subject, are_in_force, may_write_something
-from console.answers.permitted_orders import AclSnapshot, Operated
-from console.document_source import Reading
-from console.picture import Picture, Watcher
+from cib.access.lists import Subject, acls_apply, may_write_something
+from console.answers.permitted_orders import AclSnapshot, OperatorSnapshot
+from console.document_source import LoadedCib
+from console.picture import Snapshot, SnapshotCache
 from manage.actions.access_roles import OPERATE, role_of
 from manage.backend import Backend
 
 
-class _Seen(Picture):
+class _ReadOnlySnapshot(Snapshot):
     """A read-only view of a snapshot that shares the original's cached values."""
 
     why: ClassVar[str]
@@ -22,32 +22,32 @@ class _Seen(Picture):
         return super().read_only or self.why
 
 
-class _ByChoice(_Seen):
+class _ReadOnlySession(_ReadOnlySnapshot):
     why = "this session is read-only"
 
 
-class _ByList(_Seen):
+class _ReadOnlyAcl(_ReadOnlySnapshot):
     why = "your ACL grants read-only access"
 
 
-class Onlooker(Watcher):
+class RestrictedSnapshots(SnapshotCache):
     """Wraps a shared snapshot cache and marks its snapshots with one user's write restrictions."""
 
-    def __init__(self, watcher: Watcher, subject: Subject, *, looks_only: bool) -> None:
+    def __init__(self, watcher: SnapshotCache, subject: Subject, *, looks_only: bool) -> None:
         self._watcher, self._subject, self._looks_only = watcher, subject, looks_only
 
     @property
     def backend(self) -> Backend | None:
         return self._watcher.backend
 
-    def picture(self) -> Picture:
-        return self._seen(self._watcher.picture())
+    def snapshot(self) -> Snapshot:
+        return self._seen(self._watcher.snapshot())
 
-    def overview(self) -> Picture:
+    def overview(self) -> Snapshot:
         return self._seen(self._watcher.overview())
 
-    def _seen(self, found: Picture) -> Picture:
-        kind = _ByChoice if self._looks_only else self._by_lists(found.reading)
+    def _seen(self, found: Snapshot) -> Snapshot:
+        kind = _ReadOnlySession if self._looks_only else self._by_lists(found.reading)
         if kind is None:
             return found
         seen = object.__new__(kind)
@@ -56,16 +56,16 @@ class Onlooker(Watcher):
             seen.subject = self._subject
         return seen
 
-    def _by_lists(self, reading: Reading) -> type[Picture] | None:
+    def _by_lists(self, reading: LoadedCib) -> type[Snapshot] | None:
         """Return the snapshot class for the user's visible ACLs.
 
         This affects only the display, as the controller enforces ACLs.
         """
         document = reading.document
         if reading.part is not None and not reading.part.writes:
-            return _ByList
-        if not are_in_force(document, self._subject):
+            return _ReadOnlyAcl
+        if not acls_apply(document, self._subject):
             return None
         if not may_write_something(document, self._subject):
-            return _ByList
-        return Operated if role_of(document, self._subject) == OPERATE else AclSnapshot
+            return _ReadOnlyAcl
+        return OperatorSnapshot if role_of(document, self._subject) == OPERATE else AclSnapshot

@@ -10,8 +10,8 @@ from msgspec import Struct
 from starlette.requests import Request
 from starlette.responses import Response
 
-from console.picture import Watcher
-from console.web.account import AccountRoutes
+from console.picture import SnapshotCache
+from console.web.account import AccountOperations
 from console.web.user_feed import UserFeed
 from manage.backend import Backend
 
@@ -23,7 +23,7 @@ async def _always() -> bool:
 class RequestContext(Struct, frozen=True):
     """The identity, session and cluster access of an authenticated request."""
 
-    watcher: Watcher
+    watcher: SnapshotCache
     user: str = ""
     """The user name. Empty on the single-user console."""
     session: str = ""
@@ -49,18 +49,18 @@ class RequestContext(Struct, frozen=True):
     """Queries another console as this user, given a node name and a path such as /api/v1/health. Raises Failure."""
     here: str = "/"
     """The URL of the requested page, to which the forms in the page header return."""
-    account: AccountRoutes | None = None
+    account: AccountOperations | None = None
     """The user's session and token operations. None on the single-user console."""
 
 
 class Authenticator(Protocol):
     """Authenticates HTTP requests."""
 
-    async def let_in(self, request: Request) -> RequestContext | Response:
+    async def authenticate(self, request: Request) -> RequestContext | Response:
         """Return the context of an authenticated request, or the response to send instead."""
 
 
-def place_of(request: Request) -> str:
+def current_url(request: Request) -> str:
     """Return the path of the requested page, including the query string of a GET request."""
     query = request.scope["query_string"].decode("latin-1")
     path = quote(str(request.scope["path"]))

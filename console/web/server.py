@@ -26,7 +26,7 @@ def configuration(
     """
     return Config(
         application,
-        loop="asyncio", http=PatientProtocol, ws="none", lifespan="off",
+        loop="asyncio", http=HeaderTimeoutProtocol, ws="none", lifespan="off",
         log_config=None, access_log=False, server_header=False,
         proxy_headers=bool(proxy), forwarded_allow_ips=proxy or None,
         limit_concurrency=connections_max + 1, h11_max_incomplete_event_size=_HEAD_BYTES_MAX,
@@ -34,7 +34,7 @@ def configuration(
     )  # fmt: skip
 
 
-class PatientProtocol(H11Protocol):
+class HeaderTimeoutProtocol(H11Protocol):
     """An HTTP protocol with a header timeout. By itself, uvicorn waits indefinitely for incomplete headers."""
 
     def __init__(
@@ -56,7 +56,7 @@ class PatientProtocol(H11Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self._caller is not None:
-            self._caller.leaves()
+            self._caller.release()
         if self._late is not None:
             self._late.cancel()
         super().connection_lost(exc)

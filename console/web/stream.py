@@ -71,7 +71,7 @@ async def events_of(sight: UserFeed, last: str, holds: Callable[[], Awaitable[bo
                     last = found.name
                 state = asyncio.create_task(sight.state(after=found.number))
             yield _event("tick", _tick(sight))
-            fresh = asyncio.create_task(sight.follower.tells(told))
+            fresh = asyncio.create_task(sight.follower.wait_for_events(told))
             await asyncio.wait((state, fresh), timeout=TICK_S, return_when=asyncio.FIRST_COMPLETED)
             fresh.cancel()
             sight.used_at = time.monotonic()

@@ -9,14 +9,14 @@ import time
 
 from cib.access.lists import EXEMPT, Subject
 from console.cluster_feed import ClusterFeed
-from console.page_thread import Engine
-from console.picture import Picture
+from console.page_thread import PageThread
+from console.picture import Snapshot
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import LoggedIn, Refused
-from console.web.account import AccountRoutes
+from console.web.account import AccountOperations
 from console.web.groups import Groups
 from console.web.other_consoles import Peers
-from console.web.read_only import Onlooker
+from console.web.read_only import RestrictedSnapshots
 from console.web.request_context import RequestContext
 from console.web.user_feed import UserFeed
 from crmd.client import Client
@@ -27,7 +27,7 @@ from manage.ground.failure import Failure
 
 IDLE_S = 600.0
 """The idle time after which a subscription is closed."""
-LOOK_S = 60.0
+IDLE_CHECK_S = 60.0
 COOKIE = "__Host-pk"
 """The name of the session cookie."""
 _LOOKS_ONLY = "this session is read-only: select 'Allow changes' first"
@@ -43,12 +43,12 @@ _RC = {
 """Maps the privileged process's refusal reasons to exit codes."""
 
 
-def cluster_nodes(picture: Picture) -> list[str]:
+def cluster_nodes(picture: Snapshot) -> list[str]:
     """Return the visible cluster nodes, which are the nodes that can run a console. Raises Failure."""
-    return [node.name for node in picture.glance.nodes if node.kind == "cluster"]
+    return [node.name for node in picture.brief_status.nodes if node.kind == "cluster"]
 
 
-class OrderConnection(FramedSocket):
+class ActionConnection(FramedSocket):
     """The controller connection used for one action."""
 
     def __init__(self, connected: socket.socket) -> None:
@@ -62,32 +62,32 @@ class OrderConnection(FramedSocket):
         super().close()
 
 
-class Subjects:
+class Subscriptions:
     """Shares one subscription between all browsers of a user. Users who are exempt from ACLs share a single one."""
 
-    def __init__(self, node: str, privileged: PrivilegedClient, engine: Engine, peers: Peers) -> None:
+    def __init__(self, node: str, privileged: PrivilegedClient, engine: PageThread, peers: Peers) -> None:
         self.node, self._privileged, self._engine = node, privileged, engine
         self._peers, self._groups = peers, Groups()
         self._sights: dict[str, tuple[UserFeed, asyncio.Task[None]]] = {}
-        self._audiences: dict[str, Audience] = {}
+        self._audiences: dict[str, SubscriberSessions] = {}
 
-    async def visitor(self, known: LoggedIn, token: str, address: str) -> RequestContext:
+    async def request_context(self, known: LoggedIn, token: str, address: str) -> RequestContext:
         """Return the request context for a valid session, starting the user's subscription if necessary."""
         user, cookie = known.user, f"{COOKIE}={token}"
         subject = "" if user in EXEMPT else user
         if subject not in self._sights:
-            self._audiences[subject] = Audience(self._privileged)
+            self._audiences[subject] = SubscriberSessions(self._privileged)
             follower = ClusterFeed(self.node, self._audiences[subject], self._engine)
             self._sights[subject] = UserFeed(follower, self._engine), asyncio.create_task(follower.run())
         (sight, _), audience = self._sights[subject], self._audiences[subject]
-        audience.meet(token, address)
+        audience.add(token, address)
         sight.used_at = time.monotonic()
         await sight.follower.begin()
 
         async def still_holds() -> bool:
             holds = isinstance(await self._privileged.check(token), LoggedIn)
             if holds:
-                audience.meet(token, address)
+                audience.add(token, address)
             return holds
 
         async def connect() -> Backend:
@@ -97,7 +97,7 @@ class Subjects:
             answer = await self._privileged.connect(token, address)
             if isinstance(answer, Refused):
                 raise Failure(exit_codes.DISCONNECT, answer.text)
-            return LiveBackend(client=Client(lambda: OrderConnection(answer)))
+            return LiveBackend(client=Client(lambda: ActionConnection(answer)))
 
         async def read(kind: str, name: str) -> int:
             answer = await self._privileged.read(token, kind, name)
@@ -111,12 +111,12 @@ class Subjects:
         async def ask(node: str, path: str) -> bytes:
             return await self._peers.ask(node, path, cookie, await nodes())
 
-        groups = {} if user in EXEMPT else await self._groups.of([user])
-        watcher = Onlooker(sight.watcher, Subject(user, groups.get(user, ())), looks_only=known.looks_only)
+        groups = {} if user in EXEMPT else await self._groups.lookup([user])
+        watcher = RestrictedSnapshots(sight.watcher, Subject(user, groups.get(user, ())), looks_only=known.looks_only)
         return RequestContext(
             watcher, user, known.session, sight, connect=connect, still_holds=still_holds, logged_in_at=known.at,
             looks_only=known.looks_only, read=read, ask=ask,
-            account=AccountRoutes(self._privileged, self._peers, token, cookie, nodes, self.node),
+            account=AccountOperations(self._privileged, self._peers, token, cookie, nodes, self.node),
         )  # fmt: skip
 
     async def end(self) -> None:
@@ -126,10 +126,10 @@ class Subjects:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def rest(self) -> None:
+    async def close_idle(self) -> None:
         """Periodically close idle subscriptions until cancelled."""
         while True:
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(IDLE_CHECK_S)
             for subject, (sight, task) in list(self._sights.items()):
                 if not sight.streams and time.monotonic() - sight.used_at > IDLE_S:
                     task.cancel()
@@ -139,7 +139,7 @@ class Subjects:
 SESSIONS_MAX = 20
 
 
-class Audience:
+class SubscriberSessions:
     """The sessions that share a subscription. The connection uses the most recent session that is still valid."""
 
     def __init__(self, privileged: PrivilegedClient) -> None:
@@ -150,7 +150,7 @@ class Audience:
         """The session used for the current or last connection."""
         self._somebody = asyncio.Event()
 
-    def meet(self, token: str, address: str) -> None:
+    def add(self, token: str, address: str) -> None:
         """Record a valid session as the most recent one."""
         self._sessions.pop(token, None)
         self._sessions[token] = address

@@ -9,8 +9,8 @@ import msgspec
 
 from console.answers.overview import overview
 from console.cluster_feed import ClusterFeed
-from console.page_thread import Engine
-from console.picture import Watcher
+from console.page_thread import PageThread
+from console.picture import SnapshotCache
 from manage.ground.failure import Failure
 
 RESTS = 3
@@ -31,9 +31,9 @@ class FeedState(msgspec.Struct, frozen=True):
 class UserFeed:
     """The live cluster state for one user. `used_at` is the monotonic time of its last use."""
 
-    def __init__(self, follower: ClusterFeed, engine: Engine) -> None:
+    def __init__(self, follower: ClusterFeed, engine: PageThread) -> None:
         self.follower = follower
-        self.watcher = Watcher(follower, follower.outline)
+        self.watcher = SnapshotCache(follower, follower.outline)
         self.streams = 0
         self.used_at = 0.0
         self._engine = engine

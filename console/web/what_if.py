@@ -15,16 +15,16 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.actions.slow_answers import Asking
-from console.page_thread import Engine
-from console.picture import Picture
+from console.actions.slow_answers import BackgroundResults
+from console.page_thread import PageThread
+from console.picture import Snapshot
 from console.web.bodies import body_of
 from console.web.confirming import PATIENCE_S
 from console.web.head_values import Head
 from console.web.pages import render
 from console.web.problems import API, problem
 from console.web.request_context import RequestContext, context_of
-from console.what_if.consequences import Supposed, suppose
+from console.what_if.consequences import Supposed, simulate_scenario
 from console.what_if.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
 from ipc import exit_codes
 from ipc.decoding import from_json
@@ -46,15 +46,15 @@ class Question(msgspec.Struct, forbid_unknown_fields=True):
     explain: str = ""
 
 
-class Supposing:
+class SimulatorRoutes:
     """The page and API endpoint for what-if simulations."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
-        self._asking = Asking(engine, Supposed)
+        self._asking = BackgroundResults(engine, Supposed)
 
     def routes(self) -> list[Route]:
-        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell, methods=["POST"])]
+        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._simulate_json, methods=["POST"])]
 
     async def _show(self, request: Request) -> Response:
         query = request.query_params
@@ -78,19 +78,19 @@ class Supposing:
         self, visitor: RequestContext, steps: Sequence[Supposition], explain: str, within_s: float
     ) -> Supposed | None:
         def prepare() -> Callable[[], Supposed]:
-            return partial(suppose, visitor.watcher.picture(), steps, explain)
+            return partial(simulate_scenario, visitor.watcher.snapshot(), steps, explain)
 
         return await self._asking.find((visitor.user, (*steps, explain)), prepare, within_s)
 
     async def _page(self, request: Request, *, status: int = 200, **values: object) -> Response:
         def make() -> str:
-            picture = context_of(request).watcher.picture()
+            picture = context_of(request).watcher.snapshot()
             known = {**_choices(picture), **values}
             return render("what-if.html", place=PLACE, **self._head(picture, request), **known)
 
         return HTMLResponse(await self._engine.run(make), status)
 
-    async def _tell(self, request: Request) -> Response:
+    async def _simulate_json(self, request: Request) -> Response:
         try:
             asked = from_json(await body_of(request, _BYTES_MAX), Question)
         except msgspec.MsgspecError as error:
@@ -121,9 +121,9 @@ def _added(request: Request) -> list[Supposition]:
     return steps
 
 
-def _choices(picture: Picture) -> dict[str, object]:
+def _choices(picture: Snapshot) -> dict[str, object]:
     """Return the options for the simulator's forms."""
-    status = picture.glance
+    status = picture.brief_status
     return {
         "nodes": [node.name for node in status.nodes],
         "tickets": [ticket.id for ticket in status.tickets],

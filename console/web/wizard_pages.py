@@ -21,12 +21,12 @@ from console.drafts.wizards import (
     wizard_named,
     wizard_parts,
 )
-from console.picture import Picture
+from console.picture import Snapshot
 from console.web.bodies import form_of
 from console.web.draft_context import PLACE, DraftContext, reasons
 from console.web.request_context import context_of
 from ipc import exit_codes
-from manage.actions.fencing_choice import choices
+from manage.actions.fencing_choice import suggest_agents
 from manage.agents.metadata import AgentMetadata, agent_types
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError, did_you_mean
@@ -53,7 +53,7 @@ class WizardPages:
     async def _all(self, request: Request) -> Response:
         draft = request.query_params.get("draft", "")
 
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             copy = self._copy(request, picture, draft)
             return self._room.page(
                 request, picture, "wizards.html", steps=first_steps(copy), wizards=all_wizards(), draft=draft
@@ -61,7 +61,7 @@ class WizardPages:
 
         return await self._room.run(request, make)
 
-    def _copy(self, request: Request, picture: Picture, draft: str) -> WorkingCopy:
+    def _copy(self, request: Request, picture: Snapshot, draft: str) -> WorkingCopy:
         if not draft:
             return picture.copy
         return self._room.drafts.find(draft, context_of(request).user).view(picture.copy.base).copy
@@ -81,7 +81,7 @@ class WizardPages:
         """Show the choice of fence agents, or the form for the selected agent."""
         agent = request.query_params.get("agent", "")
         if not agent:
-            found, installed = choices(), agent_types("stonith")
+            found, installed = suggest_agents(), agent_types("stonith")
             return await self._room.run(
                 request,
                 lambda picture: self._room.page(
@@ -90,8 +90,8 @@ class WizardPages:
                 ),
             )  # fmt: skip
         device = AgentSpec("stonith", "", agent)
-        await self._room.know(request, lambda picture: [device])
-        metadata = self._room.agents.of(device)
+        await self._room.preload_agents(request, lambda picture: [device])
+        metadata = self._room.agents.lookup(device)
         if metadata is None:
             near = did_you_mean(agent, agent_types("stonith"))
             raise Failure(exit_codes.NO_SUCH, f"there is no fence agent '{agent}' on this machine{near}")
@@ -118,7 +118,7 @@ class WizardPages:
         given = await form_of(request) if request.method == "POST" else {}
         name = given.get("draft") or request.query_params.get("draft", "")
 
-        def make(picture: Picture) -> Response:
+        def make(picture: Snapshot) -> Response:
             user, why, once = context_of(request).user, list[str](), given.get("once", "")[:64]
             if (done := self._room.drafts.sent(once, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)

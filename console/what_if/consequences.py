@@ -8,8 +8,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.document import Document
-from console.picture import Picture
-from console.what_if.steps import LOST, STEPS_MAX, Supposition, put_in
+from console.picture import Snapshot
+from console.what_if.steps import LOST, STEPS_MAX, Supposition, inject_event
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.simulation.explanation import text_lines
@@ -55,20 +55,20 @@ class Supposed(Struct, frozen=True):
         return self.against[sum(each.is_missing for each in self.resources) :]
 
 
-def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -> Supposed:
+def simulate_scenario(picture: Snapshot, steps: Sequence[Supposition], explain: str = "") -> Supposed:
     """Simulate events, and optionally explain the placement of the resource `explain`.
 
     Raise Failure for invalid input.
     """
     if len(steps) > STEPS_MAX:
         raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be simulated, found {len(steps)}")
-    now, reading = picture.glance, picture.reading
+    now, reading = picture.brief_status, picture.reading
     copy = StatusCopy(reading.name, reading.document.to_bytes())
     for step in steps:
-        put_in(copy, picture.copy, step)
-    deeds = _carried_out(copy) if steps else []
-    after = Picture(replace(reading, document=Document.from_bytes(copy.document), live=None, state=None))
-    then = after.glance
+        inject_event(copy, picture.copy, step)
+    deeds = _run_transitions(copy) if steps else []
+    after = Snapshot(replace(reading, document=Document.from_bytes(copy.document), live=None, state=None))
+    then = after.brief_status
     resources = tuple(_resources(now, then))
     missing = [each.name for each in resources if each.is_missing]
     waits = _unfenced(picture, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
@@ -98,10 +98,10 @@ def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -
     )
 
 
-def _carried_out(copy: StatusCopy) -> list[str]:
+def _run_transitions(copy: StatusCopy) -> list[str]:
     deeds: list[str] = []
     for _ in range(ROUNDS_MAX):
-        done = [step.text for step in copy.carry_out() if not step.blocked]
+        done = [step.text for step in copy.run_transition() if not step.blocked]
         if not done or done == deeds[-len(done) :]:
             break
         deeds += done
@@ -147,9 +147,9 @@ def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposit
     ]  # fmt: skip
 
 
-def _unfenced(picture: Picture, lost: list[str]) -> list[str]:
+def _unfenced(picture: Snapshot, lost: list[str]) -> list[str]:
     """Return the lost nodes for which no fence device is configured."""
-    if not picture.glance.summary.fencing_enabled or picture.reading.part is not None:
+    if not picture.brief_status.summary.fencing_enabled or picture.reading.part is not None:
         return []  # An ACL may hide the devices.
     unreached = out_of_reach(picture.reading.document)
     return [node for node in lost if node in unreached]

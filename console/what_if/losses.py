@@ -10,7 +10,7 @@ from cib.document import Document
 from crmd.incidents.last_drill import Drilled
 from manage.drill import text
 from manage.drill.evidence import Evidence, with_readings
-from manage.drill.forecast import Forecaster, Loss, some
+from manage.drill.forecast import Forecaster, Loss, abbreviated_list
 from manage.drill.worsening import key_of
 from manage.status.finding import RISK, WELL, WRONG
 
@@ -64,7 +64,7 @@ def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | 
 
 def _verdict(single: list[Loss]) -> tuple[str, str]:
     if wrong := [each.title for each in single if each.level == WRONG]:
-        return WRONG, f"Not every service would survive the loss of {some(wrong)}"
+        return WRONG, f"Not every service would survive the loss of {abbreviated_list(wrong)}"
     if risks := [each.title for each in single if each.level == RISK]:
-        return RISK, f"Every service should survive any single failure, with warnings for {some(risks)}"
+        return RISK, f"Every service should survive any single failure, with warnings for {abbreviated_list(risks)}"
     return (WELL, "Every service would survive any single failure") if single else (RISK, "No node is online")

@@ -83,7 +83,7 @@ def parse(words: str) -> Supposition:
     raise Failure(exit_codes.USAGE, f"'{words}' is not a valid step: {expected}")
 
 
-def put_in(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
+def inject_event(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
     """Inject an event into `status`, using the configuration `copy`. Raise Failure if the event is invalid."""
     asked = Injections()
     match step.kind:

@@ -20,11 +20,11 @@ from crmd.alerts.events import AlertEvent
 from crmd.alerts.running import USERS, AlertEnded, AlertRun, user
 from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, CibReplaced, Effect, Event
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.directories import NodeDirectories
 from ipc.module_command import child_command
 from ipc.note import Note
-from ipc.output import rotation_waits
+from ipc.output import sighup_blocked
 from ipc.units import WallSeconds
 from lrmd.agent_environment import base_environment
 
@@ -34,7 +34,7 @@ LINE_MAX = 1 << 20
 """The maximum length of a reply line from the worker, in bytes."""
 
 
-class Alerts:
+class AlertDispatcher:
     """Observes the controller and queues an agent run for each alert that selects an event."""
 
     def __init__(
@@ -43,7 +43,7 @@ class Alerts:
         """Create the dispatcher. Tests can pass `command` to replace the worker process."""
         self._watch = AlertWatch(node)
         self._note = note
-        self._counted = CountedNotes(note)
+        self._counted = RateLimitedLog(note)
         self._command = list(command) or child_command("crmd.alerts.worker")
         self._environment = base_environment(os.environ, directories, directories.run / "commands")
         self._alerts: tuple[AlertTarget, ...] | None = None
@@ -55,26 +55,26 @@ class Alerts:
         self._writer: asyncio.StreamWriter | None = None
         self._listening: asyncio.Task[None] | None = None
 
-    def saw(self, event: Event, effects: Sequence[Effect], document: Document, *, is_dc: bool) -> None:
+    def observe(self, event: Event, effects: Sequence[Effect], document: Document, *, is_dc: bool) -> None:
         """Queue the alerts for an event that the controller handled. They are sent after its effects are performed."""
-        if self._alerts is None or any(_may_configure(effect) for effect in effects):
+        if self._alerts is None or any(_may_change_configuration(effect) for effect in effects):
             self._alerts = alerts(document)
             if self._alerts and self._writer is None:
                 self._waiting.put_nowait(None)
         wanted, now = self._alerts, time.time()
         attributes = is_dc and any("attribute" in alert.kinds for alert in wanted)
-        self.tell(self._watch.see(event, effects, document, WallSeconds(int(now)), attributes=attributes))
+        self.dispatch(self._watch.detect(event, effects, document, WallSeconds(int(now)), attributes=attributes))
 
     def wants_health(self) -> bool:
         """Return whether an alert is configured for health findings."""
         return any("health" in alert.kinds for alert in self._alerts or ())
 
-    def tell(self, events: list[AlertEvent]) -> None:
+    def dispatch(self, events: list[AlertEvent]) -> None:
         """Timestamp the events and queue them for the alerts that select them."""
         if events and self._alerts:
-            asyncio.get_running_loop().call_soon(self._tell, events, self._alerts, datetime.now().astimezone())
+            asyncio.get_running_loop().call_soon(self._dispatch, events, self._alerts, datetime.now().astimezone())
 
-    def _tell(self, events: list[AlertEvent], wanted: tuple[AlertTarget, ...], at: datetime) -> None:
+    def _dispatch(self, events: list[AlertEvent], wanted: tuple[AlertTarget, ...], at: datetime) -> None:
         for event in events:
             for alert in wanted:
                 if alert.wants(event):
@@ -83,7 +83,7 @@ class Alerts:
     def _put(self, alert: AlertTarget, event: AlertEvent, at: datetime) -> None:
         if len(self._open) >= MAX_OPEN:
             text = f"dropped a {event.kind} event for alert {alert.id}: {MAX_OPEN} alerts are already queued or running"
-            self._counted.tell("dropped", Note("warning", "alert.dropped", text, {"alert": alert.id}))
+            self._counted.log("dropped", Note("warning", "alert.dropped", text, {"alert": alert.id}))
             return
         self._sequence += 1
         self._open.add(self._sequence)
@@ -94,10 +94,10 @@ class Alerts:
         """Send queued alerts to the worker until cancelled. The worker then finishes the remaining alerts and exits."""
         try:
             while True:
-                await self._give(await self._waiting.get())
+                await self._send_to_worker(await self._waiting.get())
         finally:
             while not self._waiting.empty():
-                await self._give(self._waiting.get_nowait())
+                await self._send_to_worker(self._waiting.get_nowait())
             if self._listening is not None:
                 self._listening.cancel()
             if self._writer is not None:
@@ -105,7 +105,7 @@ class Alerts:
                 with suppress(OSError):
                     await self._writer.wait_closed()
 
-    async def _give(self, run: AlertRun | None) -> None:
+    async def _send_to_worker(self, run: AlertRun | None) -> None:
         try:
             if self._writer is None:
                 self._writer = await self._start()
@@ -114,7 +114,7 @@ class Alerts:
                 await self._writer.drain()
         except OSError as error:
             self._open.clear()
-            self._counted.tell("lost", Note("error", "alert.lost", f"an alert could not be run: {error}"))
+            self._counted.log("lost", Note("error", "alert.lost", f"an alert could not be run: {error}"))
 
     async def _start(self) -> asyncio.StreamWriter:
         process, ours = self._worker()
@@ -128,7 +128,7 @@ class Alerts:
     def _worker(self) -> tuple[subprocess.Popen[bytes], socket.socket]:
         # asyncio would kill its own child when the loop ends, but the worker must finish its alerts.
         ours, theirs = socket.socketpair()
-        with theirs, rotation_waits():
+        with theirs, sighup_blocked():
             return subprocess.Popen(self._command, stdin=theirs.fileno(), start_new_session=True), ours
 
     async def _listen(self, reader: asyncio.StreamReader, process: subprocess.Popen[bytes]) -> None:
@@ -141,7 +141,7 @@ class Alerts:
         code = await asyncio.to_thread(process.wait)
         text = f"the alert worker exited unexpectedly (unfinished alerts: {len(self._open)})"
         self._open.clear()
-        self._counted.tell("lost", Note("error", "alert.lost", text, {"exit": code}))
+        self._counted.log("lost", Note("error", "alert.lost", text, {"exit": code}))
 
     def _ended(self, ended: AlertEnded) -> None:
         self._open.discard(ended.sequence)
@@ -151,8 +151,8 @@ class Alerts:
             return
         said = ended.output.strip().rpartition("\n")[2]
         text = f"alert {ended.alert} failed: {ended.problem}" + (f" ({said})" if said else "")
-        self._counted.tell(f"failed {ended.alert}", Note("warning", "alert.failed", text, fields))
+        self._counted.log(f"failed {ended.alert}", Note("warning", "alert.failed", text, fields))
 
 
-def _may_configure(effect: Effect) -> bool:
+def _may_change_configuration(effect: Effect) -> bool:
     return isinstance(effect, CibReplaced) or (isinstance(effect, CibPatched) and effect.patch.changes_configuration)

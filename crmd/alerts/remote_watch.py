@@ -22,7 +22,7 @@ FENCED = "it was fenced"
 _HISTORY = re.compile(r"/lrm_resource\[@id='([^']*)'\]")
 
 
-class RemoteNews(NamedTuple):
+class RemoteNodeChange(NamedTuple):
     """A remote node's arrival, loss, fencing or clean departure ("left"). `why` is for display only."""
 
     node: str
@@ -36,10 +36,10 @@ class RemoteWatch:
     def __init__(self) -> None:
         self._names: frozenset[str] | None = None
         """The configured remote nodes, or None before the first CIB has been seen."""
-        self._there: dict[str, int] = {}
+        self._online: dict[str, int] = {}
         """The generation of each online remote node."""
 
-    def news(self, effects: Iterable[Effect], document: Document) -> Iterator[RemoteNews]:
+    def changes(self, effects: Iterable[Effect], document: Document) -> Iterator[RemoteNodeChange]:
         """Yield the remote node changes in `effects`, which resulted in `document`. Replacing the CIB yields none."""
         if self._names is None:
             self._begin(document)
@@ -49,15 +49,15 @@ class RemoteWatch:
             elif isinstance(effect, CibPatched):
                 if effect.patch.changes_configuration:
                     self._names = frozenset(voteless_nodes(document))
-                if (self._names or self._there) and self._may_tell(effect.patch):
+                if (self._names or self._online) and self._is_relevant(effect.patch):
                     for change in classify(effect.patch, document):
-                        yield from self._of(change, document)
+                        yield from self._from_change(change, document)
 
     def _begin(self, document: Document) -> None:
         self._names = frozenset(voteless_nodes(document))
-        self._there = {each.name: each.life for each in remote_states(document) if each.in_ccm}
+        self._online = {each.name: each.life for each in remote_states(document) if each.in_ccm}
 
-    def _may_tell(self, patch: Patch) -> bool:
+    def _is_relevant(self, patch: Patch) -> bool:
         """Return whether a patch may affect a remote node. Checking only its paths rules out most patches cheaply."""
         for change in patch.changes:
             if change.path.startswith("/cib/status") and "/transient_attributes" not in change.path:
@@ -66,36 +66,36 @@ class RemoteWatch:
                     return True
         return False
 
-    def _of(self, change: Change, document: Document) -> Iterator[RemoteNews]:
+    def _from_change(self, change: Change, document: Document) -> Iterator[RemoteNodeChange]:
         match change:
             case NodeStateChanged(node, changed, now) if dict(changed).keys() & {"in_ccm", "life"}:
                 if (state := remote_state(document, node)) is not None:
-                    yield from self._of_state(state, is_fenced=dict(now).get("node_fenced", "0") != "0")
+                    yield from self._from_node_state(state, is_fenced=dict(now).get("node_fenced", "0") != "0")
             case OperationRecorded(resource=node) if node in (self._names or ()):
                 if (state := remote_state(document, node)) is not None and state.in_ccm:
-                    yield from self._of_connection(change, state)
+                    yield from self._from_connection_result(change, state)
 
-    def _of_state(self, state: RemoteStateView, *, is_fenced: bool) -> Iterator[RemoteNews]:
-        name, before = state.name, self._there.pop(state.name, None)
+    def _from_node_state(self, state: RemoteStateView, *, is_fenced: bool) -> Iterator[RemoteNodeChange]:
+        name, before = state.name, self._online.pop(state.name, None)
         if not state.in_ccm:
             if before is not None:
-                yield RemoteNews(name, "fenced", FENCED) if is_fenced else RemoteNews(name, "left")
+                yield RemoteNodeChange(name, "fenced", FENCED) if is_fenced else RemoteNodeChange(name, "left")
             return
-        self._there[name] = state.life
+        self._online[name] = state.life
         if before not in (None, state.life):
-            yield RemoteNews(name, "lost", "it restarted")
+            yield RemoteNodeChange(name, "lost", "it restarted")
         if before != state.life:
-            yield RemoteNews(name, "came")
+            yield RemoteNodeChange(name, "came")
 
-    def _of_connection(self, result: OperationRecorded, state: RemoteStateView) -> Iterator[RemoteNews]:
+    def _from_connection_result(self, result: OperationRecorded, state: RemoteStateView) -> Iterator[RemoteNodeChange]:
         """Yield the change that a connection resource's result implies.
 
         The node state of an unreachable node does not change until it is fenced, so only this result reveals the loss.
         """
         name = state.name
-        if result.has_failed and result.rc == OcfExit.GENERIC and name in self._there:
-            del self._there[name]
-            yield RemoteNews(name, "lost", result.exit_reason or "unreachable from all cluster nodes")
-        elif result.operation == "start" and result.rc == OcfExit.OK and name not in self._there:
-            self._there[name] = state.life
-            yield RemoteNews(name, "came")
+        if result.has_failed and result.rc == OcfExit.GENERIC and name in self._online:
+            del self._online[name]
+            yield RemoteNodeChange(name, "lost", result.exit_reason or "unreachable from all cluster nodes")
+        elif result.operation == "start" and result.rc == OcfExit.OK and name not in self._online:
+            self._online[name] = state.life
+            yield RemoteNodeChange(name, "came")

@@ -13,7 +13,7 @@ from contextlib import suppress
 
 import msgspec
 
-from ocf.program_output import until_its_end
+from ocf.program_output import read_until_exit
 
 USERS = ("hacluster", "nobody")
 """If this process is root, agents run as the first of these users that exists."""
@@ -21,7 +21,7 @@ OUTPUT_BYTES = 4096
 """The number of bytes kept from the end of an agent's output."""
 MARK = "PACEKEEPER_ALERT"
 """The environment variable that identifies all descendants of an agent, even those that left its process group."""
-LIFE = f"{os.urandom(8).hex()}-"
+MARK_PREFIX = f"{os.urandom(8).hex()}-"
 """A random prefix for the value of `MARK`. A process ID would not be unique across containers."""
 _SHELL = "/bin/sh"
 _ROUNDS = 5
@@ -63,15 +63,15 @@ def run(wanted: AlertRun) -> AlertEnded:
     """Run an alert agent and wait for its result."""
     begun = time.monotonic()
     output, problem = b"", ""
-    environment = {**wanted.environment, MARK: f"{LIFE}{wanted.sequence}-"}
+    environment = {**wanted.environment, MARK: f"{MARK_PREFIX}{wanted.sequence}-"}
     try:
-        with _begin([wanted.path], environment) as process:
+        with _spawn([wanted.path], environment) as process:
             try:
-                (output,) = until_its_end(process, b"", wanted.timeout_ms / 1000, OUTPUT_BYTES)
+                (output,) = read_until_exit(process, b"", wanted.timeout_ms / 1000, OUTPUT_BYTES)
             except subprocess.TimeoutExpired:
                 with suppress(PermissionError):
                     os.killpg(process.pid, signal.SIGKILL)  # Also kills processes that cleared their environment.
-                end_all(environment[MARK])
+                kill_descendants(environment[MARK])
                 problem = f"timed out after {wanted.timeout_ms} ms and was killed"
         if not problem and process.returncode:
             code = process.returncode
@@ -82,7 +82,7 @@ def run(wanted: AlertRun) -> AlertEnded:
     return AlertEnded(wanted.sequence, wanted.alert, problem, output.decode(errors="replace"), took_ms)
 
 
-def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
+def _spawn(command: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
     name = user()
     account = pwd.getpwnam(name) if name else None
     try:
@@ -102,10 +102,10 @@ def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[
     except OSError as error:
         if error.errno != errno.ENOEXEC or command[0] == _SHELL:
             raise
-    return _begin([_SHELL, *command], environment)  # a script without `#!`
+    return _spawn([_SHELL, *command], environment)  # a script without `#!`
 
 
-def end_all(mark: str = LIFE) -> None:
+def kill_descendants(mark: str = MARK_PREFIX) -> None:
     """Kill all processes whose `MARK` variable starts with `mark`, by default those of all this worker's agents."""
     entry = f"{MARK}={mark}".encode()
     for _ in range(_ROUNDS):  # A process may fork just before it is killed.

@@ -44,7 +44,7 @@ class AlertWatch:
         self._results: dict[tuple[str, str, ResultKey], None] = {}
         self._remotes = RemoteWatch()
 
-    def see(
+    def detect(
         self, event: Event, effects: Sequence[Effect], document: Document, wall: WallSeconds, *, attributes: bool
     ) -> list[AlertEvent]:
         """Return the alert events for a controller event and its effects, which resulted in `document`.
@@ -71,7 +71,7 @@ class AlertWatch:
                 told += self._fenced(effect.record)
             elif isinstance(effect, CibPatched) and attributes:
                 told += _attributes(effect, document)
-        for node, what, _ in self._remotes.news(effects, document):
+        for node, what, _ in self._remotes.changes(effects, document):
             told.append(node_event(node, node, "member" if what == "came" else "lost"))
         return told
 

@@ -16,13 +16,13 @@ from contextlib import suppress
 
 import msgspec
 
-from crmd.alerts.running import AlertEnded, AlertRun, end_all, run
-from ipc.ordinary import become_ordinary
+from crmd.alerts.running import AlertEnded, AlertRun, kill_descendants, run
+from ipc.ordinary import reset_priority
 from ipc.output import follow_rotation
 
 AT_ONCE = 10
 """The maximum number of agents that run concurrently."""
-LAST_S = 30.0
+EXIT_GRACE_S = 30.0
 """The maximum time to continue running alerts after the controller has exited."""
 NICENESS = 5
 """Gives recovery priority over alerts when CPU time is scarce."""
@@ -30,8 +30,8 @@ NICENESS = 5
 
 def give_up() -> None:
     """Wait for the grace period, then kill the remaining agents and exit."""
-    time.sleep(LAST_S)
-    end_all()
+    time.sleep(EXIT_GRACE_S)
+    kill_descendants()
     os._exit(1)
 
 
@@ -56,7 +56,7 @@ def serve(
 def main() -> None:
     """Serve the controller that started this process."""
     follow_rotation()
-    become_ordinary()
+    reset_priority()
     os.nice(NICENESS)
     serve(socket.socket(fileno=0))
 

@@ -45,7 +45,7 @@ class HaCfUnusable(ValueError):
     """Raised if ha.cf is invalid. The message has one line per error."""
 
 
-def read_ha_cf_apart(config: Path, node: str = "") -> ForImport:
+def read_ha_cf_in_subprocess(config: Path, node: str = "") -> ForImport:
     """Return the ha.cf settings that the import needs, or raise `HaCfUnusable`.
 
     The parser runs in a subprocess because the controller may import only the message types of `heartbeat`.

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options
 from cib.document import Document
-from crmd.classic.files import HaCfUnusable, has_lines, read_ha_cf_apart, read_plan
+from crmd.classic.files import HaCfUnusable, has_lines, read_ha_cf_in_subprocess, read_plan
 from crmd.classic.plan import ImportPlan
 from crmd.classic.to_cib import MARK, ImportRefused, requests
 from crmd.messages import ApplyCib, CibApplied, ClientReply, ClusterState, Failed
@@ -78,9 +78,9 @@ class FirstImport:
     def _read(self) -> ImportPlan | None:
         if not has_lines(self._config, self._nodes):
             return None
-        return read_plan(self._config, replace(read_ha_cf_apart(self._config, self._node), nodes=self._nodes))
+        return read_plan(self._config, replace(read_ha_cf_in_subprocess(self._config, self._node), nodes=self._nodes))
 
-    def answered(self, reply: ClientReply) -> None:
+    def on_reply(self, reply: ClientReply) -> None:
         """Log the result of the import's CIB write, and allow another attempt if it failed."""
         match reply:
             case CibApplied():

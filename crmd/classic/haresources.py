@@ -197,7 +197,7 @@ class _Parser:
             except BadResource as error:
                 self.report("error", number, error.text, error.value, error.expected)
                 continue
-            self._check_once(resource, line)
+            self._check_duplicates(resource, line)
             resources.append(resource)
         self.lines.append(ResourceLine(line, node, tuple(resources)))
 
@@ -216,7 +216,7 @@ class _Parser:
             return False
         return True
 
-    def _check_once(self, resource: Resource, group: int) -> None:
+    def _check_duplicates(self, resource: Resource, group: int) -> None:
         """Reject an address, mount point or disk that appears in two groups, because it could be active on
         two nodes.
         """

@@ -17,7 +17,7 @@ FindScript = Callable[[str], ScriptPlace | None]
 KnowsStatus = Callable[[str], bool]
 """A function that returns whether a named script supports the `status` action."""
 
-OURS = "pacekeeper"
+BUILTIN_PROVIDER = "pacekeeper"
 """The provider used for addresses and file systems, whose agents are fast and always installed.
 
 They take the same parameters as the ocf:heartbeat agents, so users can switch to those.
@@ -97,7 +97,8 @@ def _ipaddr2(parameters: tuple[tuple[str, str], ...]) -> ClassicPrimitive:
         PlannedOperation("monitor", "20s", "5s"),
     )
     return ClassicPrimitive(
-        "vip_" + _word(parameters[0][1]), PlannedPrimitive("", "ocf", OURS, "IPaddr2", parameters, operations)
+        "vip_" + _id_part(parameters[0][1]),
+        PlannedPrimitive("", "ocf", BUILTIN_PROVIDER, "IPaddr2", parameters, operations),
     )
 
 
@@ -109,8 +110,8 @@ def _filesystem(arguments: tuple[str, ...]) -> ClassicPrimitive:
         PlannedOperation("stop", "60s"),
         PlannedOperation("monitor", "40s", "20s"),
     )
-    primitive = PlannedPrimitive("", "ocf", OURS, "Filesystem", parameters, operations)
-    return ClassicPrimitive("fs_" + (_word(arguments[1]) or "root"), primitive)
+    primitive = PlannedPrimitive("", "ocf", BUILTIN_PROVIDER, "Filesystem", parameters, operations)
+    return ClassicPrimitive("fs_" + (_id_part(arguments[1]) or "root"), primitive)
 
 
 def _delay(arguments: tuple[str, ...]) -> ClassicPrimitive:
@@ -137,7 +138,7 @@ def _script(name: str, arguments: tuple[str, ...], find: FindScript) -> ClassicP
         PlannedOperation("monitor", "30s", "10s"),
     )
     positional = tuple((str(number), value) for number, value in enumerate(arguments, 1))
-    base = "_".join(_word(word) for word in (name, *arguments[:1]))
+    base = "_".join(_id_part(word) for word in (name, *arguments[:1]))
     place = find(name)
     if place == "resource.d":
         return ClassicPrimitive(base, PlannedPrimitive("", "heartbeat", "", name, positional, operations))
@@ -156,7 +157,7 @@ def _script(name: str, arguments: tuple[str, ...], find: FindScript) -> ClassicP
     return ClassicPrimitive(base, PlannedPrimitive("", "lsb", "", name, (), operations), warning)
 
 
-def _word(text: str) -> str:
+def _id_part(text: str) -> str:
     """Reduce `text` to letters, digits and underscores, for use in an ID."""
     return re.sub(r"[^A-Za-z0-9]+", "_", text).strip("_")
 

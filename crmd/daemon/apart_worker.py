@@ -5,10 +5,10 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from cib.operations import Validator
-from cib.replication.apart import ApartResult, ApartWork, work_apart
+from cib.replication.apart import BackgroundResult, BackgroundWork, run_background_work
 
 
-class ApartWorker:
+class ValidationThread:
     """Runs CIB parsing and validation jobs in order on one thread.
 
     libxml2 releases the GIL, and the remaining work yields it every few milliseconds. The replica bounds the queue by
@@ -16,7 +16,7 @@ class ApartWorker:
     """
 
     def __init__(
-        self, validator: Validator, post: Callable[[ApartResult], None], broken: Callable[[BaseException], None]
+        self, validator: Validator, post: Callable[[BackgroundResult], None], broken: Callable[[BaseException], None]
     ) -> None:
         """Create the worker. `post` receives results, and `broken` receives unexpected exceptions."""
         self._validator = validator
@@ -25,15 +25,17 @@ class ApartWorker:
         self._loop = asyncio.get_running_loop()
         self._thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="apart")
 
-    def put(self, work: ApartWork) -> None:
+    def put(self, work: BackgroundWork) -> None:
         """Queue a job. Its result is delivered through `post`."""
-        self._loop.run_in_executor(self._thread, work_apart, work, self._validator).add_done_callback(self._done)
+        self._loop.run_in_executor(self._thread, run_background_work, work, self._validator).add_done_callback(
+            self._done
+        )
 
     def close(self) -> None:
         """Cancel the queued jobs without waiting for the running one."""
         self._thread.shutdown(wait=False, cancel_futures=True)
 
-    def _done(self, done: "asyncio.Future[ApartResult]") -> None:
+    def _done(self, done: "asyncio.Future[BackgroundResult]") -> None:
         if done.cancelled():
             return
         error = done.exception()

@@ -4,7 +4,7 @@ from cib.disk.start import file_errors
 from cib.document import Document
 from cib.errors import CibError
 from cib.schema import validate
-from crmd.classic.files import HaCfUnusable, read_ha_cf_apart, read_plan
+from crmd.classic.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
 from crmd.classic.plan import ImportPlan
 from crmd.classic.to_cib import ImportRefused, describe
 from ipc.directories import NodeDirectories
@@ -42,7 +42,7 @@ def preview(directories: NodeDirectories, node: str) -> tuple[list[str], tuple[s
 def plan_of(directories: NodeDirectories, node: str) -> ImportPlan | None:
     """Return the import plan, or None without haresources. Raise `UnusableConfiguration` if the files are invalid."""
     try:
-        return read_plan(directories.config, read_ha_cf_apart(directories.config, node))
+        return read_plan(directories.config, read_ha_cf_in_subprocess(directories.config, node))
     except (HaCfUnusable, ImportRefused) as error:
         raise UnusableConfiguration(str(error).splitlines()) from error
 

@@ -20,7 +20,7 @@ from typing import Any, assert_never
 
 from msgspec.structs import replace
 
-from cib.access.lists import Subject, are_in_force, part_for
+from cib.access.lists import Subject, acls_apply, restrictions_for
 from cib.access.own_rights import Part
 from cib.configuration import cluster_options
 from cib.errors import CibError
@@ -31,23 +31,23 @@ from cib.replication.events import Diverged, Persist
 from cib.requests import Request
 from cib.schema import separate_validator, validate
 from cib.store import Store, reason_of
-from crmd.alerts.dispatcher import Alerts
-from crmd.asker import Asker
+from crmd.alerts.dispatcher import AlertDispatcher
+from crmd.asker import Requester
 from crmd.classic.first_import import IMPORT_CLIENT, FirstImport
 from crmd.controller import Controller
 from crmd.corosync_conf import CorosyncConf
-from crmd.daemon.apart_worker import ApartWorker
-from crmd.daemon.daily_check import CHECK_CLIENT, DailyCheck
+from crmd.daemon.apart_worker import ValidationThread
+from crmd.daemon.daily_check import CHECK_CLIENT, DailyFencingCheck
 from crmd.daemon.drill_undo import UNDO_CLIENT, DrillUndo
-from crmd.daemon.errands import Errands
-from crmd.daemon.event_loop import Pump, boottime_ms
+from crmd.daemon.errands import NodeTasks
+from crmd.daemon.event_loop import EventPump, boottime_ms
 from crmd.daemon.health_monitor import HealthMonitor
 from crmd.daemon.input_writer import InputWriter
-from crmd.daemon.link import Link
-from crmd.daemon.machine_links import MachineLinks
+from crmd.daemon.link import ReconnectingClient
+from crmd.daemon.machine_links import RemoteNodeLinks
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
 from crmd.daemon.pe_inputs import InputFiles
-from crmd.daemon.pengine_worker import PolicyWorker
+from crmd.daemon.pengine_worker import SchedulerProcess
 from crmd.daemon.persistence import Persistence
 from crmd.daemon.tools_process import ToolsProcess
 from crmd.events import (
@@ -100,7 +100,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc import exit_codes
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.directories import NodeDirectories
 from ipc.frames import FrameTooLarge
 from ipc.limits import DOCUMENT_VARIABLE, limits_of
@@ -124,7 +124,7 @@ CLOSE_S = 2.0
 
 
 @dataclass(frozen=True, slots=True)
-class ControllerPlace:
+class ControllerContext:
     """The directories, log and CIB store that a controller uses."""
 
     directories: NodeDirectories
@@ -135,11 +135,11 @@ class ControllerPlace:
 class ControllerDaemon:
     """Runs a controller from the cluster stack's `Welcome` message until exit."""
 
-    def __init__(self, place: ControllerPlace, welcome: Welcome) -> None:
+    def __init__(self, place: ControllerContext, welcome: Welcome) -> None:
         directories, log = place.directories, place.log
         self._directories = directories
         self._log = log
-        self._counted = CountedNotes(log.note)
+        self._counted = RateLimitedLog(log.note)
         self._node = welcome.node
         self._end: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._whole_xml: bytes | None = None
@@ -149,15 +149,17 @@ class ControllerDaemon:
         self._heartbeat_gone = False
         inputs = InputFiles(directories.state / "pengine")
         self._core = _make_core(place.store, welcome, inputs.last_number())
-        self._alerts = Alerts(welcome.node, directories, log.note)
-        self._pump = Pump(self._handle, self._perform)
-        self._worker = PolicyWorker(self._whole_document, self._pump.post, log.note)
+        self._alerts = AlertDispatcher(welcome.node, directories, log.note)
+        self._pump = EventPump(self._handle, self._perform)
+        self._worker = SchedulerProcess(self._whole_document, self._pump.post, log.note)
         self._inputs = InputWriter(inputs, log.note)
         self._decided_at = 0
         """The Unix time that was passed to the last scheduler run."""
-        machine = _machine_of(directories)
-        self._persistence = Persistence(place.store, directories.cib, self._pump.post, log.note, self._broken, machine)
-        self._apart = ApartWorker(separate_validator(), self._pump.post, self._broken)
+        machine = _system_root(directories)
+        self._persistence = Persistence(
+            place.store, directories.cib, self._pump.post, log.note, self._on_internal_error, machine
+        )
+        self._validation = ValidationThread(separate_validator(), self._pump.post, self._on_internal_error)
         self._masked = MaskedCib(lambda: self._core.document)
         self._api = ClientApi(
             self,
@@ -172,18 +174,18 @@ class ControllerDaemon:
             self._masked,
             write_conditions=lambda: self._core.write_conditions(),
         )
-        self._machines = MachineLinks(
+        self._machines = RemoteNodeLinks(
             directories,
             lambda: self._core.document,
             self._pump.post,
             self._api.serve_machine,
-            self._broken,
+            self._on_internal_error,
         )
         files = IncidentFiles(directories.state / INCIDENTS)
         self._incidents = IncidentTracker(
-            welcome.node, welcome.settings.deadtime_ms, files, self._worker.look, self._alerts.tell, log.note
+            welcome.node, welcome.settings.deadtime_ms, files, self._worker.query, self._alerts.dispatch, log.note
         )
-        self._errands = Errands(directories, files, self._pump.post, log.note)
+        self._node_tasks = NodeTasks(directories, files, self._pump.post, log.note)
         self._import = FirstImport(
             directories,
             welcome.node,
@@ -192,23 +194,23 @@ class ControllerDaemon:
             log.note,
         )
         self._importing: asyncio.Task[None] | None = None
-        self._daily_check = DailyCheck(
+        self._daily_check = DailyFencingCheck(
             lambda: (self._core.cluster_state(), self._core.document),
             lambda request: self._pump.post(ClientAsked(CHECK_CLIENT, request, asker="the daily check")),
-            self._alerts.tell,
+            self._alerts.dispatch,
             log.note,
         )
         self._drill = NightlyDrill(
             directories.state / INCIDENTS,
             lambda: (self._core.cluster_state(), self._core.document),
             lambda request: self._pump.post(ClientAsked(DRILL_CLIENT, request, asker="the nightly drill")),
-            self._alerts.tell,
+            self._alerts.dispatch,
             log.note,
         )
         self._health = HealthMonitor(
             lambda: (self._core.cluster_state(), self._core.document),
             self._alerts.wants_health,
-            self._alerts.tell,
+            self._alerts.dispatch,
             log.note,
         )
         self._drill_undo = DrillUndo(
@@ -221,10 +223,10 @@ class ControllerDaemon:
         self._authority = AuthorityFetch(directories.config, log.note)
         has_no_ring = welcome.settings.engine != "corosync"  # With Corosync, corosync.conf is the real configuration.
         deadtime_ms = welcome.settings.deadtime_ms
-        self._for_others = CorosyncConf(machine, deadtime_ms, log.note) if machine and has_no_ring else None
+        self._corosync_conf = CorosyncConf(machine, deadtime_ms, log.note) if machine and has_no_ring else None
         self._tools = ToolsProcess(log.note)
         self._heartbeat: HeartbeatClient | None = None
-        self._executor: Link[ControllerToExecutor, ExecutorToController] = Link(
+        self._executor: ReconnectingClient[ControllerToExecutor, ExecutorToController] = ReconnectingClient(
             lambda: ExecutorClient.connect(directories),
             connected=lambda: self._pump.post(ExecutorConnected()),
             received=lambda message: self._pump.post(FromExecutor(message)),
@@ -237,7 +239,7 @@ class ControllerDaemon:
         self._pump.start()
         self._pump.watch_for_pauses(welcome.settings.deadtime_ms)
         self._pump.post(FromHeartbeat(welcome))
-        self._follow()
+        self._on_cib_changed()
         server = await self._api.listen(self._directories.crmd_socket)
         tasks = [
             self._task(self._listen_to_heartbeat(said)),
@@ -253,16 +255,16 @@ class ControllerDaemon:
             self._task(self._drill_undo.run()),
             self._task(self._authority.run()),
             self._task(self._incidents.run()),
-            self._task(self._say_that_it_turns()),
-            *([self._task(self._for_others.run())] if self._for_others is not None else ()),
+            self._task(self._report_liveness()),
+            *([self._task(self._corosync_conf.run())] if self._corosync_conf is not None else ()),
         ]
         try:
             return await self._end
         finally:
             self._pump.stop()
             server.close()
-            self._apart.close()
-            self._errands.close()
+            self._validation.close()
+            self._node_tasks.close()
             self._machines.close()
             for task in (*tasks, *([self._importing] if self._importing is not None else ())):
                 task.cancel()
@@ -280,8 +282,8 @@ class ControllerDaemon:
         async for message in said:
             if isinstance(message, SettingsChanged):
                 self._pump.watch_for_pauses(message.settings.deadtime_ms)
-                if self._for_others is not None:
-                    self._for_others.retime(message.settings.deadtime_ms, self._core.document)
+                if self._corosync_conf is not None:
+                    self._corosync_conf.retime(message.settings.deadtime_ms, self._core.document)
             self._pump.post(FromHeartbeat(message))
         if self._leaving:
             self._finish(exit_codes.OK)
@@ -294,7 +296,7 @@ class ControllerDaemon:
         self._pump.post(HeartbeatGone())
         self._pump.post(FromHeartbeat(StopRequested(reason)))
 
-    async def _say_that_it_turns(self) -> None:
+    async def _report_liveness(self) -> None:
         """Periodically report to the supervisor that the event loop is alive, along with the fencing settings."""
         while True:
             self._send_to_heartbeat(StillHere(self._core.fencing, self._core.counts_on_watchdogs, self._core.dc))
@@ -307,16 +309,16 @@ class ControllerDaemon:
             # process.
             self._finish(exit_codes.OK)
 
-    def _ask(self, client: int, request: ClientRequest, user: str, asker: Asker) -> None:
+    def _ask(self, client: int, request: ClientRequest, user: str, asker: Requester) -> None:
         if self._pump.backlog > MAX_BACKLOG:
             self._api.answer(client, Failed(request.id, exit_codes.TRY_AGAIN, "the controller is too busy; try again"))
             return
-        self._pump.post(ClientAsked(client, request, user, asker.program, asker.told(self._node)))
+        self._pump.post(ClientAsked(client, request, user, asker.program, asker.describe(self._node)))
 
     def _handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         effects = self._core.handle(event, now)
-        self._alerts.saw(event, effects, self._core.document, is_dc=self._core.is_dc)
-        self._incidents.saw(event, effects, self._core.document, now)
+        self._alerts.observe(event, effects, self._core.document, is_dc=self._core.is_dc)
+        self._incidents.observe(event, effects, self._core.document, now)
         return effects
 
     # Effects
@@ -333,11 +335,11 @@ class ControllerDaemon:
             case Persist() | Diverged():
                 self._persistence.put(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():
-                self._apart.put(effect)
+                self._validation.put(effect)
             case DoErrand(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
                 self._pump.post(ErrandDone(effect.sender, effect.number, self._health.answer(wanted)))
             case DoErrand():
-                self._errands.begin(effect)
+                self._node_tasks.begin(effect)
             case OpenLink() | OverLink() | CloseLink():
                 self._machines.perform(effect)
             case CibPatched(patch, version):
@@ -346,7 +348,7 @@ class ControllerDaemon:
                 self._parts.clear()
                 self._worker.patched(patch)
                 self._api.patched(patch.to_xml, version)
-                self._follow()
+                self._on_cib_changed()
             case CibReplaced():
                 self._masked.changed()
                 self._machines.replaced()
@@ -354,7 +356,7 @@ class ControllerDaemon:
                 self._parts.clear()
                 self._worker.replaced()
                 self._api.replaced()
-                self._follow()
+                self._on_cib_changed()
             case ToPolicyEngine():
                 self._decided_at = effect.at
                 self._worker.schedule(effect)
@@ -364,13 +366,13 @@ class ControllerDaemon:
                 pass  # Keep the scheduler running, so that a failover is fast if this node becomes DC again.
             case ToClient(client, reply):
                 if client == IMPORT_CLIENT:
-                    self._import.answered(reply)
+                    self._import.on_reply(reply)
                 elif client == CHECK_CLIENT:
-                    self._daily_check.answered(reply)
+                    self._daily_check.on_reply(reply)
                 elif client == DRILL_CLIENT:
-                    self._drill.answered(reply)
+                    self._drill.on_reply(reply)
                 elif client == UNDO_CLIENT:
-                    self._drill_undo.answered(reply)
+                    self._drill_undo.on_reply(reply)
                 else:
                     self._api.answer(client, reply)
             case StateChanged(state):
@@ -390,12 +392,12 @@ class ControllerDaemon:
             case _:
                 assert_never(effect)
 
-    def _follow(self) -> None:
+    def _on_cib_changed(self) -> None:
         """Pass the changed CIB to the components that depend on its settings."""
         self._remote.follow(self._core.document.root.get)
         self._authority.follow(self._core.document)
-        if self._for_others is not None:
-            self._for_others.follow(self._core.document)
+        if self._corosync_conf is not None:
+            self._corosync_conf.follow(self._core.document)
 
     def _send_to_heartbeat(self, message: ControllerToHeartbeat) -> None:
         if isinstance(message, StopReady):
@@ -425,11 +427,11 @@ class ControllerDaemon:
 
     def limits(self, user: str) -> bool:
         """Return whether ACLs restrict the user."""
-        return bool(user) and are_in_force(self._core.document, Subject.of(user))
+        return bool(user) and acls_apply(self._core.document, Subject.of(user))
 
     def part(self, user: str) -> Part | None:
         """Return the information that accompanies a CIB if ACLs may hide parts of it from the user."""
-        return part_for(self._core.document, Subject.of(user))
+        return restrictions_for(self._core.document, Subject.of(user))
 
     def version(self) -> tuple[int, int, int]:
         """Return the version of the local CIB."""
@@ -452,9 +454,9 @@ class ControllerDaemon:
     def _task_ended(self, task: asyncio.Task[None]) -> None:
         error = None if task.cancelled() else task.exception()
         if error is not None:
-            self._broken(error)
+            self._on_internal_error(error)
 
-    def _broken(self, error: BaseException) -> None:
+    def _on_internal_error(self, error: BaseException) -> None:
         """Log an internal error and exit, so that the supervisor restarts the controller."""
         lines = "".join(traceback.format_exception(error))
         self._log.note(
@@ -473,9 +475,9 @@ class ControllerDaemon:
         if is_shortage(context):
             text = f"cannot accept a client connection at the moment: {context['exception']}"
             # asyncio repeats this error many times.
-            self._counted.tell("files.short", Note("error", "files.short", text))
+            self._counted.log("files.short", Note("error", "files.short", text))
             return
-        self._broken(context.get("exception") or RuntimeError(context["message"]))
+        self._on_internal_error(context.get("exception") or RuntimeError(context["message"]))
 
     def _finish(self, code: int) -> None:
         if not self._end.done():
@@ -514,7 +516,7 @@ def run(directories: NodeDirectories) -> int:
         return exit_codes.TRY_AGAIN
     else:
         with lock:
-            return asyncio.run(_live(directories, log))
+            return asyncio.run(_connect_and_serve(directories, log))
     finally:
         log.close()
 
@@ -533,7 +535,7 @@ def _take_lock(directories: NodeDirectories) -> FileIO:
     return file
 
 
-async def _live(directories: NodeDirectories, log: NoteLog) -> int:
+async def _connect_and_serve(directories: NodeDirectories, log: NoteLog) -> int:
     _watch_children_by_pidfd()
     opening = asyncio.create_task(asyncio.to_thread(_open_store, directories))
     try:
@@ -559,7 +561,7 @@ async def _live(directories: NodeDirectories, log: NoteLog) -> int:
         reason = reason_of(error) if isinstance(error, OSError) else str(error)
         log.note(Note("critical", "cib.unusable", f"cannot load this node's CIB: {reason}"))
         return exit_codes.CONFIG
-    daemon = ControllerDaemon(ControllerPlace(directories, log, store), welcome)
+    daemon = ControllerDaemon(ControllerContext(directories, log, store), welcome)
     loop = asyncio.get_running_loop()
     loop.set_exception_handler(daemon.loop_failed)
     loop.add_signal_handler(signal.SIGHUP, daemon.reopen_logs)
@@ -568,14 +570,14 @@ async def _live(directories: NodeDirectories, log: NoteLog) -> int:
     return await daemon.serve(heartbeat, said, welcome)
 
 
-def _machine_of(directories: NodeDirectories) -> Path | None:
+def _system_root(directories: NodeDirectories) -> Path | None:
     """Return the root for system files, or None for a test node with custom directories, which must not touch them."""
     return Path("/") if directories == NodeDirectories.from_environment({}) else None
 
 
 def _open_store(directories: NodeDirectories) -> Store:
     """Read the CIB. Raises CibError, OSError."""
-    machine = _machine_of(directories)
+    machine = _system_root(directories)
     store = open_store(machine, directories.cib, validate) if machine else Store.open(directories.cib, validate)
     validate(store.document)  # Load the schema now, so that it does not delay the first change.
     return store

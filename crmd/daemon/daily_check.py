@@ -9,14 +9,14 @@ import asyncio
 from collections.abc import Callable
 from datetime import date, datetime
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
 from crmd.alerts.events import AlertEvent, fencing_check_event
 from crmd.messages import CheckFencing, ClientReply, ClusterState, Failed, FencingChecked
 from crmd.recorded.fencing_link import devices_of
 from ipc.note import Note
-from stonith.coverage import out_of_reach, troubles
+from stonith.coverage import device_troubles, nodes_without_fencing
 from stonith.messages import DeviceAnswer
 
 CHECK_CLIENT = -1
@@ -26,7 +26,7 @@ LONGEST_S = 600.0
 NEVER = "never"
 
 
-class DailyCheck:
+class DailyFencingCheck:
     """Schedules and runs the daily check of the fence devices."""
 
     def __init__(
@@ -40,7 +40,7 @@ class DailyCheck:
         """Create the check. `ask` submits a client request, `tell` sends alerts, and `clock` returns the local time."""
         self._now = now
         self._ask = ask
-        self._tell = tell
+        self._send_alerts = tell
         self._note = note
         self._clock = clock
         self._last = 0
@@ -58,7 +58,7 @@ class DailyCheck:
         """Return whether this node must run the check now. This is true at most once a day."""
         state, document = self._now()
         options = cluster_options(document)
-        at, now = OptionsInForce(options.values).text("fencing-check-time"), self._clock()
+        at, now = EffectiveOptions(options.values).text("fencing-check-time"), self._clock()
         if at == NEVER or state.dc != state.node or not options.stonith_enabled or self._done_on == now.date():
             return False
         if at.zfill(5) != f"{now:%H:%M}":
@@ -66,7 +66,7 @@ class DailyCheck:
         self._done_on = now.date()
         return True
 
-    def answered(self, reply: ClientReply) -> None:
+    def on_reply(self, reply: ClientReply) -> None:
         """Deliver a member's reply to the waiting check."""
         waiting = self._open.pop(reply.id, None)
         if waiting is not None and not waiting.done():
@@ -77,7 +77,7 @@ class DailyCheck:
         answers: dict[str, tuple[DeviceAnswer, ...]] = {}
         # Check sequentially, because most devices allow only one session at a time.
         for member in self._now()[0].members:
-            match await self._question(member):
+            match await self._check_member(member):
                 case FencingChecked(answers=told):
                     answers[member] = told
                 case Failed(text=text):
@@ -87,9 +87,9 @@ class DailyCheck:
             self._note(Note("warning", "fencing.check", event.values["desc"], {"node": event.values["node"]}))
         if answers and not events:
             self._note(Note("info", "fencing.check", "the daily check of the fencing devices found no new problems"))
-        self._tell(events)
+        self._send_alerts(events)
 
-    async def _question(self, member: str) -> ClientReply:
+    async def _check_member(self, member: str) -> ClientReply:
         self._last += 1
         waiting = self._open[self._last] = asyncio.get_running_loop().create_future()
         self._ask(CheckFencing(self._last, member))
@@ -104,7 +104,7 @@ class DailyCheck:
         """Return an alert for each new problem and, if there is one, for each node that cannot be fenced."""
         events = [
             fencing_check_event(trouble.target or ",".join(trouble.members), trouble.sentence)
-            for trouble in troubles(answers, only_new=True)
+            for trouble in device_troubles(answers, only_new=True)
         ]
         if not events:
             return []
@@ -114,5 +114,5 @@ class DailyCheck:
             fencing_check_event(
                 name, f"no working device can fence {name}: if the node fails, its services will not fail over"
             )
-            for name in out_of_reach(names, devices_of(document, concurrent=True).levels, answers)
+            for name in nodes_without_fencing(names, devices_of(document, concurrent=True).levels, answers)
         ]

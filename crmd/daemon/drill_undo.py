@@ -15,7 +15,7 @@ from cib.values.attribute_names import SHUTDOWN
 from crmd import drill_mark
 from crmd.asker import one_line
 from crmd.daemon.event_loop import boottime_ms
-from crmd.dc.drill_watch import DrillSeen, DrillWatch, Undo
+from crmd.dc.drill_watch import DrillObservation, DrillWatch, Undo
 from crmd.drill_mark import DrillMark
 from crmd.messages import (
     ApplyCib,
@@ -30,14 +30,14 @@ from crmd.messages import (
     QueryPrivate,
 )
 from ipc import exit_codes
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 from lrmd.agent_environment import base_environment
 
 UNDO_CLIENT = -3
 """The internal client number of the rollback. Real connections are numbered from 1."""
-LOOK_S = 2.0
+POLL_S = 2.0
 ANSWER_S = 30.0
 START_S = 60.0
 
@@ -57,7 +57,7 @@ class DrillUndo:
         self._now = now
         self._ask = ask
         self._note = note
-        self._counted = CountedNotes(note)
+        self._counted = RateLimitedLog(note)
         self._last = 0
         self._open: asyncio.Future[ClientReply] | None = None
 
@@ -65,20 +65,20 @@ class DrillUndo:
         """Poll for an abandoned drill and roll it back, until cancelled."""
         watch = DrillWatch()
         while True:
-            await asyncio.sleep(LOOK_S)
-            seen = await self._look()
-            for step in watch.look(seen, boottime_ms()):
+            await asyncio.sleep(POLL_S)
+            seen = await self._observe()
+            for step in watch.check(seen, boottime_ms()):
                 if isinstance(step, Note):
-                    self._counted.tell(step.event, step)
+                    self._counted.log(step.event, step)
                 elif seen is not None:
                     await (self._start(seen.mark) if step is Undo.START else self._write(step, seen.mark))
 
-    def answered(self, reply: ClientReply) -> None:
+    def on_reply(self, reply: ClientReply) -> None:
         """Deliver the controller's reply to the pending request."""
         if self._open is not None and reply.id == self._last and not self._open.done():
             self._open.set_result(reply)
 
-    async def _look(self) -> DrillSeen | None:
+    async def _observe(self) -> DrillObservation | None:
         state, document = self._now()
         mark = drill_mark.read(document) if state.dc == state.node and state.quorate else None
         if mark is None:
@@ -86,20 +86,18 @@ class DrillUndo:
         is_member = mark.node in state.members
         is_held = bool(drill_mark.release(document, mark))
         stops = transient_attributes(document, node_id(document, mark.node)).get(SHUTDOWN, "0") != "0"
-        said = await self._answer(lambda number: QueryPrivate(number, mark.origin, drill_mark.ALIVE))
-        fencings = await self._answer(lambda number: FenceHistory(number, mark.node))
+        said = await self._request(lambda number: QueryPrivate(number, mark.origin, drill_mark.ALIVE))
+        fencings = await self._request(lambda number: FenceHistory(number, mark.node))
         alive = said.values[0][2] if isinstance(said, PrivateValues) and said.values else ""
         is_reset = isinstance(fencings, FenceRecords) and any(not each.state.is_over for each in fencings.records)
         is_going = is_reset or (stops and is_member)
-        return DrillSeen(mark, alive, is_held, is_member, is_going, int(time.time()) - mark.began)
+        return DrillObservation(mark, alive, is_held, is_member, is_going, int(time.time()) - mark.began)
 
     async def _write(self, step: Undo, mark: DrillMark) -> None:
         requests = (drill_mark.erase if step is Undo.ERASE else drill_mark.release)(self._now()[1], mark)
-        reply = await self._answer(lambda number: ApplyCib(number, tuple(requests)))
+        reply = await self._request(lambda number: ApplyCib(number, tuple(requests)))
         if isinstance(reply, Failed):
-            self._counted.tell(
-                "write", Note("warning", "drill.kept", f"cannot roll back {mark.text} yet: {reply.text}")
-            )
+            self._counted.log("write", Note("warning", "drill.kept", f"cannot roll back {mark.text} yet: {reply.text}"))
         elif isinstance(reply, CibApplied) and step is Undo.ERASE:
             self._note(Note("notice", "drill.undone", f"{mark.text} was rolled back", {"node": mark.node}))
 
@@ -118,9 +116,9 @@ class DrillUndo:
         except OSError as error:
             said = str(error) or f"timed out after {START_S:g} s"
         text = f"{mark.text}: 'crm cluster start {mark.node}': {one_line(' '.join(said.split()))}"
-        self._counted.tell("start", Note("notice", "drill.start", text, {"node": mark.node}))
+        self._counted.log("start", Note("notice", "drill.start", text, {"node": mark.node}))
 
-    async def _answer(self, request: Callable[[int], ClientRequest]) -> ClientReply:
+    async def _request(self, request: Callable[[int], ClientRequest]) -> ClientReply:
         self._last += 1
         self._open = asyncio.get_running_loop().create_future()
         self._ask(request(self._last))

@@ -24,7 +24,7 @@ from crmd.asker import one_line
 from crmd.daemon.inspector import Inspector
 from crmd.events import DoErrand, ErrandDone
 from crmd.incidents.files import DIRECTORY, IncidentFiles
-from crmd.incidents.last_drill import LAST_DRILL, kept_drill
+from crmd.incidents.last_drill import LAST_DRILL, load_drill_result
 from crmd.messages import Failed, LookAround, Output, ReadIncidents, ReadOutput, RunCommand
 from heartbeat.client import ask_status
 from heartbeat.messages import why_no_commands
@@ -46,14 +46,14 @@ _ORDINARY = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null
 
 
 @dataclass(slots=True)
-class _Ran:
+class _CommandResult:
     code: int
     out: IO[bytes]
     err: bytes
     expiry: asyncio.TimerHandle | None = None
 
 
-class Errands:
+class NodeTasks:
     """Runs tasks that other nodes requested, and posts exactly one `ErrandDone` for each."""
 
     def __init__(
@@ -68,7 +68,7 @@ class Errands:
         self._post = post
         self._note = note
         self._tasks: set[asyncio.Task[None]] = set()
-        self._commands: dict[int, asyncio.Task[_Ran]] = {}
+        self._commands: dict[int, asyncio.Task[_CommandResult]] = {}
         self._running = 0
         self._inspector = Inspector()
         self._reading = asyncio.Lock()
@@ -97,7 +97,7 @@ class Errands:
             async with self._reading:
                 return Output(0, 0, await asyncio.to_thread(self._read_incidents, request.since_ms))
         if isinstance(request, ReadOutput):
-            return await self._piece(request.key, request.offset)
+            return await self._output_chunk(request.key, request.offset)
         if isinstance(request, LookAround):
             result = await self._inspector.run(request.topic, request.question)
             return Output(0, result.code, result.out, result.err)
@@ -109,7 +109,7 @@ class Errands:
 
     def _read_incidents(self, since_ms: int) -> bytes:
         if since_ms == LAST_DRILL:
-            return zlib.compress(msgspec.json.encode(kept_drill(self._directories.state / DIRECTORY)))
+            return zlib.compress(msgspec.json.encode(load_drill_result(self._directories.state / DIRECTORY)))
         return zlib.compress(msgspec.json.encode(self._incidents.account(since_ms)))
 
     async def _command(self, request: RunCommand, asker: str) -> Output | Failed:
@@ -123,9 +123,9 @@ class Errands:
         environment |= {"HOME": account.pw_dir, "USER": account.pw_name, "LOGNAME": account.pw_name}
         work = self._run(request.words, request.given, request.timeout_ms, environment)
         self._commands[request.key] = asyncio.create_task(work)
-        return await self._piece(request.key, 0)
+        return await self._output_chunk(request.key, 0)
 
-    async def _piece(self, key: int, offset: int) -> Output | Failed:
+    async def _output_chunk(self, key: int, offset: int) -> Output | Failed:
         if key not in self._commands:
             return Failed(
                 0, exit_codes.NO_SUCH, "the cluster membership changed, and the node has no result for the command"
@@ -141,11 +141,13 @@ class Errands:
         out = os.pread(ran.out.fileno(), PIECE_BYTES, offset)
         return Output(0, ran.code, out, ran.err, more=offset + len(out) < os.fstat(ran.out.fileno()).st_size)
 
-    def _forget(self, key: int, ran: _Ran) -> None:
+    def _forget(self, key: int, ran: _CommandResult) -> None:
         del self._commands[key]
         ran.out.close()
 
-    async def _run(self, words: Sequence[str], given: bytes, limit_ms: int, environment: dict[str, str]) -> _Ran:
+    async def _run(
+        self, words: Sequence[str], given: bytes, limit_ms: int, environment: dict[str, str]
+    ) -> _CommandResult:
         """Run a command, or raise `OSError`.
 
         Output goes to files, because background children could hold a pipe open.
@@ -160,7 +162,7 @@ class Errands:
                     *_ORDINARY, *words, stdin=taken, stdout=out, stderr=err, env=environment, umask=0o022,
                     cwd="/", start_new_session=True,
                 )  # fmt: skip
-                why = await _until_its_end(process, limit_ms, (out, err))
+                why = await _wait_within_limits(process, limit_ms, (out, err))
                 size = os.fstat(err.fileno()).st_size
                 said = os.pread(err.fileno(), ERRORS_BYTES, max(0, size - ERRORS_BYTES)) + why.encode()
         except BaseException:
@@ -169,10 +171,10 @@ class Errands:
         finally:
             self._running -= 1
         code = process.returncode or 0
-        return _Ran(code if code >= 0 else 128 - code, out, said)
+        return _CommandResult(code if code >= 0 else 128 - code, out, said)
 
 
-async def _until_its_end(process: asyncio.subprocess.Process, limit_ms: int, files: Sequence[IO[bytes]]) -> str:
+async def _wait_within_limits(process: asyncio.subprocess.Process, limit_ms: int, files: Sequence[IO[bytes]]) -> str:
     """Wait for the process, killing it if it exceeds the time or output limit. Return the reason if it was killed."""
     why = f"the command timed out after {limit_ms / 1000:g} s and was killed"
     try:

@@ -32,7 +32,7 @@ def wall_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-class Pump:
+class EventPump:
     """The event queue and timers of one core.
 
     Each event is passed to `handle`. Its effects, except timers, are passed to `perform` in order before the next
@@ -117,29 +117,29 @@ class Pump:
         if self._stopped:
             return
         began = self._clock()
-        self._notice_time(began)
+        self._check_clocks(began)
         for _ in range(EVENTS_PER_TURN):
             now = self._clock()
             event = self._next(now)
             if event is None:
                 self._sleep()
                 return
-            self._give(event, now)
+            self._deliver(event, now)
             if now - began >= TURN_MS:
                 break
         self._turn_planned = True
         asyncio.get_running_loop().call_soon(self._turn)
 
-    def _notice_time(self, now: Milliseconds) -> None:
+    def _check_clocks(self, now: Milliseconds) -> None:
         """Report clock steps and pauses to the core ahead of the queued events, which a pause may have made stale."""
         offset = self._wall() - now
         if self._wall_offset is None or abs(offset - self._wall_offset) >= WALL_STEP_MS:
             self._wall_offset = offset
-            self._give(WallClock(offset), now)
+            self._deliver(WallClock(offset), now)
         silent_ms = now - self._alive_at
         self._alive_at = now
         if self._pause_ms and silent_ms > self._pause_ms:
-            self._give(Paused(silent_ms), now)
+            self._deliver(Paused(silent_ms), now)
 
     def _next(self, now: Milliseconds) -> Event | None:
         self._drop_stale_timers()
@@ -160,7 +160,7 @@ class Pump:
         while self._heap and self._due.get(self._heap[0][1]) != self._heap[0][0]:
             heapq.heappop(self._heap)
 
-    def _give(self, event: Event, now: Milliseconds) -> None:
+    def _deliver(self, event: Event, now: Milliseconds) -> None:
         for effect in self._handle(event, now):
             match effect:
                 case SetTimer(name, at) if at <= now:

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import msgspec
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.alerts.events import AlertEvent
@@ -124,4 +124,4 @@ class HealthMonitor:
         return self._report
 
     def _interval(self) -> float:
-        return OptionsInForce(cluster_options(self._cluster()[1]).values).milliseconds("health-check-interval") / 1000
+        return EffectiveOptions(cluster_options(self._cluster()[1]).values).milliseconds("health-check-interval") / 1000

@@ -27,7 +27,7 @@ class Peer(Protocol[Out, In]):
         """Close the connection."""
 
 
-class Link(Generic[Outgoing, Incoming]):
+class ReconnectingClient(Generic[Outgoing, Incoming]):
     """Maintains a connection to a local daemon.
 
     Messages are dropped while it is disconnected. The core is notified of the disconnection and repeats its requests.

@@ -60,7 +60,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
     def begin(self, received: Callable[[Incoming], None], ended: Callable[[str], None]) -> None:
         """Start delivering messages. Call this only after authenticating the peer."""
         self._received, self._ended = received, ended
-        self._give()
+        self._deliver()
 
     @property
     def certificate(self) -> bytes:
@@ -102,15 +102,15 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
             self._waiting += self._frames.feed(data)
         except FrameTooLarge as error:
             self._break(str(error))
-        self._give()
+        self._deliver()
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Deliver the messages that were already received, then report the disconnection."""
-        reason = trouble_of(exc) if exc is not None else "the peer closed the connection"
+        reason = describe_connection_error(exc) if exc is not None else "the peer closed the connection"
         if not self._has_received:  # In TLS 1.3, this is how a client learns that its certificate was rejected.
             reason += " (it sent nothing and may have rejected the certificate; check its clock and its log)"
         self._lost = self._lost or reason
-        self._give()
+        self._deliver()
 
     def _in_transport(self) -> int:
         return self._transport.get_write_buffer_size()
@@ -122,7 +122,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
             if self._in_transport() > UNSENT_BYTES_MAX:
                 self._break("the send buffer is full because the peer is not reading")
 
-    def _give(self) -> None:
+    def _deliver(self) -> None:
         if self._received is None or self._resuming:
             return
         now = self._loop.time()
@@ -149,7 +149,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
 
     def _resume(self) -> None:
         self._resuming = False
-        self._give()
+        self._deliver()
         if not self._resuming and not self._lost:
             self._transport.resume_reading()
 
@@ -163,13 +163,13 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
             self._ended(reason)
 
 
-def without_delay(connection: socket.socket) -> None:
+def set_nodelay(connection: socket.socket) -> None:
     """Make a socket non-blocking and set TCP_NODELAY, so that a request never waits for a keepalive's ACK."""
     connection.setblocking(False)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
-def trouble_of(error: BaseException) -> str:
+def describe_connection_error(error: BaseException) -> str:
     """Return a readable description of a connection error."""
     if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code in _OUTSIDE_VALIDITY:
         now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())

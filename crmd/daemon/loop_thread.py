@@ -11,7 +11,7 @@ from typing import TypeVar
 _Result = TypeVar("_Result")
 
 
-class LoopThread:
+class WorkerThread:
     """Runs blocking jobs sequentially in one thread.
 
     A `ThreadPoolExecutor` still holds the GIL for cleanup after it wakes the event loop. This thread wakes the loop
@@ -24,7 +24,7 @@ class LoopThread:
         self._work: SimpleQueue[Callable[[], Callable[[], None]] | None] = SimpleQueue()
         self._ended: deque[Callable[[], None]] = deque()
         self._bell = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
-        self._loop.add_reader(self._bell, self._hear)
+        self._loop.add_reader(self._bell, self._deliver_results)
         Thread(target=self._run, name=name, daemon=True).start()
 
     def put(
@@ -68,7 +68,7 @@ class LoopThread:
             os.eventfd_write(self._bell, 1)
         os.close(self._bell)
 
-    def _hear(self) -> None:
+    def _deliver_results(self) -> None:
         os.eventfd_read(self._bell)
         while self._ended:
             self._ended.popleft()()

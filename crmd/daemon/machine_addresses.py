@@ -9,7 +9,7 @@ import threading
 from typing import Any
 
 from cib.configuration import MachineAddress
-from crmd.daemon.link_stream import without_delay
+from crmd.daemon.link_stream import set_nodelay
 
 KNOWN_S = 0.3
 """How long to wait for name resolution before using a cached address."""
@@ -18,7 +18,7 @@ NEXT_S = 0.5
 Found = list[tuple[socket.AddressFamily, tuple[Any, ...]]]
 
 
-class MachineAddresses:
+class RemoteNodeResolver:
     """Caches the addresses of each host name. At most one lookup per name runs, in its own daemon thread."""
 
     def __init__(self) -> None:
@@ -42,14 +42,14 @@ class MachineAddresses:
         if address not in self._asking:
             loop = asyncio.get_running_loop()
             self._asking[address] = loop.create_future()
-            threading.Thread(target=self._ask, args=(address, loop), name="name", daemon=True).start()
+            threading.Thread(target=self._resolve, args=(address, loop), name="name", daemon=True).start()
         answer = self._asking[address]
         await asyncio.wait([answer], timeout=KNOWN_S if address in self._known else None)
         if address not in self._known:
             raise OSError(f"cannot resolve the host name ({answer.result()})")
         return self._known[address]
 
-    def _ask(self, address: MachineAddress, loop: asyncio.AbstractEventLoop) -> None:
+    def _resolve(self, address: MachineAddress, loop: asyncio.AbstractEventLoop) -> None:
         try:
             found, trouble = _look_up(address, 0), ""
         except (OSError, ValueError) as error:
@@ -71,7 +71,7 @@ def _look_up(address: MachineAddress, flags: int) -> Found:
 async def _connected(family: socket.AddressFamily, where: tuple[Any, ...]) -> socket.socket:
     with contextlib.ExitStack() as unless_connected:
         connection = unless_connected.enter_context(socket.socket(family, socket.SOCK_STREAM))
-        without_delay(connection)
+        set_nodelay(connection)
         await asyncio.get_running_loop().sock_connect(connection, where)
         unless_connected.pop_all()
     return connection

@@ -8,37 +8,39 @@ from pathlib import Path
 
 from cib.configuration import MachineAddress
 from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream
-from crmd.daemon.machine_addresses import MachineAddresses
+from crmd.daemon.machine_addresses import RemoteNodeResolver
 from crmd.remote_access.files import CA, UnusableFile
 from crmd.remote_access.machines import DIRECTORY, MEMBER, fingerprint, member_context
-from crmd.serving.machine_words import FRAME_BYTES_MAX, Said, decode_from_machine
+from crmd.serving.machine_words import FRAME_BYTES_MAX, RemoteNodeMessage, decode_from_machine
 
-BEGUN_IN_A_TURN = 4
+HANDSHAKES_PER_TURN = 4
 """The number of handshakes started per event loop iteration. Too many at once would starve the core."""
 _PACEMAKER = "has the 'pacekeeper' package installed instead of 'pacemaker-remote'"
 
 
-class Stranger(Exception):
+class UntrustedRemoteNode(Exception):
     """The remote node could not be authenticated, and retrying will not help. The message explains the fix."""
 
 
-class MachineDialing:
+class RemoteNodeConnector:
     """Connects to remote nodes, reloading the TLS context whenever the certificate files change."""
 
     def __init__(self, config: Path) -> None:
         self._config = config
-        self._addresses = MachineAddresses()
-        self._turn = asyncio.Semaphore(BEGUN_IN_A_TURN)
+        self._addresses = RemoteNodeResolver()
+        self._turn = asyncio.Semaphore(HANDSHAKES_PER_TURN)
         self._context: tuple[list[int], ssl.SSLContext] | None = None
 
-    async def dial(self, node: str, address: MachineAddress, certificate: str) -> LinkStream[Said]:
+    async def dial(self, node: str, address: MachineAddress, certificate: str) -> LinkStream[RemoteNodeMessage]:
         """Connect to a remote node and return the stream, on which the caller must call `begin`.
 
-        `certificate` is the expected fingerprint. Raise `Stranger` if authentication fails, or `OSError`.
+        `certificate` is the expected fingerprint. Raise `UntrustedRemoteNode` if authentication fails, or `OSError`.
         """
         remedy = f"run 'crm cluster add --remote {node}' on a cluster node, then run the printed command on {node}"
         if not certificate:
-            raise Stranger(f"no certificate is registered for {node}: make sure that the node {_PACEMAKER}, {remedy}")
+            raise UntrustedRemoteNode(
+                f"no certificate is registered for {node}: make sure that the node {_PACEMAKER}, {remedy}"
+            )
         context, where = self._current_context(), f"{address.host} port {address.port}"
         async with self._turn:
             await asyncio.sleep(0)
@@ -50,18 +52,18 @@ class MachineDialing:
             )
         except ssl.SSLCertVerificationError as error:
             text = f"{where} presented a certificate that is not valid in this cluster ({error.verify_message})"
-            raise Stranger(f"{text}: check the clocks of both machines, or {remedy}") from None
+            raise UntrustedRemoteNode(f"{text}: check the clocks of both machines, or {remedy}") from None
         except ssl.SSLError as error:
             if not _is_other_program(error):
                 raise
             text = f"another program is listening on {where}, probably Pacemaker's pacemaker_remoted"
-            raise Stranger(f"{text}: make sure that the node {_PACEMAKER}, {remedy}") from None
+            raise UntrustedRemoteNode(f"{text}: make sure that the node {_PACEMAKER}, {remedy}") from None
         if (shown := stream.certificate) and fingerprint(shown) == certificate:
             return stream
         stream.close()
         if not shown:
             raise ConnectionResetError
-        raise Stranger(
+        raise UntrustedRemoteNode(
             f"{where} presented a certificate that does not belong to {node}: check the address, or {remedy}"
         )
 
@@ -74,7 +76,7 @@ class MachineDialing:
             try:
                 self._context = stamp, member_context(self._config)
             except UnusableFile as error:
-                raise Stranger(str(error)) from None
+                raise UntrustedRemoteNode(str(error)) from None
         return self._context[1]
 
 

@@ -14,30 +14,30 @@ from typing import TYPE_CHECKING
 
 from cib.configuration import nodes
 from cib.document import Document
-from crmd.daemon.link_stream import LinkStream, trouble_of
+from crmd.daemon.link_stream import LinkStream, describe_connection_error
 from crmd.events import CloseLink, FromLink, Link, LinkEnded, OpenLink, OverLink
 from crmd.peer_messages import Order
 from crmd.remote_messages import MemberToMachine, Ordered, Secrets, ToolBytes
 from crmd.serving.machine_channels import MachineChannels, Serve
 from crmd.serving.machine_rights import CERTIFICATE
-from crmd.serving.machine_words import Said
+from crmd.serving.machine_words import RemoteNodeMessage
 from ipc.directories import NodeDirectories
 from ipc.secret_files import MARK, NoSecret, read_secret
 from lrmd.messages import Operation
 
 if TYPE_CHECKING:
-    from crmd.daemon.machine_dialing import MachineDialing
+    from crmd.daemon.machine_dialing import RemoteNodeConnector
 
 
 @dataclass(slots=True)
 class _Open:
     dialing: asyncio.Task[None]
     unsent: list[MemberToMachine] = field(default_factory=list)
-    stream: LinkStream[Said] | None = None
+    stream: LinkStream[RemoteNodeMessage] | None = None
     tools: MachineChannels | None = None
 
 
-class MachineLinks:
+class RemoteNodeLinks:
     """Manages the streams to remote nodes. No event is posted for a link after its `CloseLink` or `LinkEnded`."""
 
     def __init__(
@@ -55,7 +55,7 @@ class MachineLinks:
         self._serve = serve
         self._broken = broken
         self._open: dict[Link, _Open] = {}
-        self._dialing: MachineDialing | None = None
+        self._dialing: RemoteNodeConnector | None = None
         self._certificates: dict[str, str] = {}
         self._certificates_of: tuple[int, int] | None = None
 
@@ -90,18 +90,18 @@ class MachineLinks:
 
     async def _dial(self, effect: OpenLink) -> None:
         # Imported on demand, because most clusters have no remote nodes.
-        from crmd.daemon.machine_dialing import MachineDialing, Stranger  # noqa: PLC0415
+        from crmd.daemon.machine_dialing import RemoteNodeConnector, UntrustedRemoteNode  # noqa: PLC0415
 
         link = effect.link
-        self._dialing = self._dialing or MachineDialing(self._directories.config)
+        self._dialing = self._dialing or RemoteNodeConnector(self._directories.config)
         certificate = self._certificate(link.node)
         try:
             stream = await self._dialing.dial(link.node, effect.address, certificate)
-        except Stranger as error:
+        except UntrustedRemoteNode as error:
             self._ended(link, str(error), stranger=True)
             return
         except OSError as error:
-            self._ended(link, trouble_of(error))
+            self._ended(link, describe_connection_error(error))
             return
         entry = self._open[link]
         entry.stream = stream
@@ -110,7 +110,7 @@ class MachineLinks:
         )
         while entry.unsent:
             self._send(entry, entry.unsent.pop(0))
-        stream.begin(partial(self._heard, link, tools), partial(self._ended, link))
+        stream.begin(partial(self._on_message, link, tools), partial(self._ended, link))
 
     def _dialed(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
@@ -137,9 +137,9 @@ class MachineLinks:
                 values[name] = read_secret(self._directories, resource, name)
         return Secrets(resource, values)
 
-    def _heard(self, link: Link, tools: MachineChannels, message: Said) -> None:
+    def _on_message(self, link: Link, tools: MachineChannels, message: RemoteNodeMessage) -> None:
         if isinstance(message, ToolBytes):
-            tools.take(message)
+            tools.receive(message)
         else:
             self._post(FromLink(link, message))
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
 from crmd.alerts.events import AlertEvent, drill_event
@@ -21,11 +21,11 @@ from crmd.daemon.background_job import run_job
 from crmd.incidents.last_drill import (
     LAST_DRILL,
     Drilled,
-    drilled_in,
-    drilled_in_answer,
-    keep_drill,
-    kept_drill,
+    decode_drill_reply,
+    decode_drill_result,
+    load_drill_result,
     newest_drill,
+    save_drill_result,
 )
 from crmd.messages import ClientReply, ClusterState, Output, ReadIncidents
 from ipc.module_command import child_command
@@ -58,7 +58,7 @@ class NightlyDrill:
 
         `ask` submits a client request, and tests can pass `command` to replace the drill process.
         """
-        self._directory, self._now, self._ask, self._tell, self._note = directory, now, ask, tell, note
+        self._directory, self._now, self._ask, self._send_alerts, self._note = directory, now, ask, tell, note
         self._clock, self._began = clock, clock()
         self._command = list(command) or child_command("crmsh.tools.nightly_drill")
         self._last: Drilled | None = None
@@ -71,13 +71,13 @@ class NightlyDrill:
         """Run the drill whenever it is due. Poll every minute, because the option, the clock and the DC can change."""
         while True:
             await asyncio.sleep(60 - self._clock().second)
-            await self.look()
+            await self.run_if_due()
 
     def due(self) -> datetime | None:
         """Return the scheduled time of a due drill for which this node has no result, or None."""
         now = self._clock()
         try:
-            hour, minute = OptionsInForce(cluster_options(self._now()[1]).values).text("drill-time").split(":")
+            hour, minute = EffectiveOptions(cluster_options(self._now()[1]).values).text("drill-time").split(":")
             at = now.replace(hour=int(hour), minute=int(minute), second=0, microsecond=0)
         except (ValueError, OverflowError):  # drill-time=never
             return None
@@ -86,36 +86,36 @@ class NightlyDrill:
         is_done = at == self._tried or (last is not None and last.at >= at.timestamp())
         return None if is_done or now - at > LATE_MAX else at
 
-    async def look(self) -> None:
+    async def run_if_due(self) -> None:
         """If a drill is due, run it on the DC, or fetch its result on any other member."""
         if self.due() is None:
             return
-        await self._learn(await asyncio.to_thread(kept_drill, self._directory), is_kept=True)
+        await self._learn(await asyncio.to_thread(load_drill_result, self._directory), is_kept=True)
         state, at = self._now()[0], self.due()
         if at is None or not state.dc or not state.quorate:
             return
         if state.dc != state.node:
-            await self._learn(await self._of_member(state.dc))
+            await self._learn(await self._fetch_result(state.dc))
         elif state.idle or self._clock() - at >= BUSY_MAX:
             for member in state.members:
-                await self._learn(await self._of_member(member) if member != state.node else None)
+                await self._learn(await self._fetch_result(member) if member != state.node else None)
             # A cluster that was created after the scheduled time has not missed a drill.
             if self.due() == at and (self._last is not None or self._began < at + timedelta(minutes=1)):
                 self._tried = at
                 await self._drill()
 
-    def answered(self, reply: ClientReply) -> None:
+    def on_reply(self, reply: ClientReply) -> None:
         """Deliver a member's reply to the pending request."""
         if reply.id == self._asked and self._waiting is not None and not self._waiting.done():
             self._waiting.set_result(reply)
 
-    async def _of_member(self, member: str) -> Drilled | None:
+    async def _fetch_result(self, member: str) -> Drilled | None:
         self._asked += 1
         self._waiting = asyncio.get_running_loop().create_future()
         self._ask(ReadIncidents(self._asked, member, LAST_DRILL))
         with suppress(TimeoutError):
             reply = await asyncio.wait_for(self._waiting, ANSWER_S)
-            return await asyncio.to_thread(drilled_in_answer, reply.out) if isinstance(reply, Output) else None
+            return await asyncio.to_thread(decode_drill_reply, reply.out) if isinstance(reply, Output) else None
         return None
 
     async def _learn(self, drilled: Drilled | None, *, is_kept: bool = False) -> None:
@@ -126,12 +126,12 @@ class NightlyDrill:
 
     async def _keep(self, drilled: Drilled) -> None:
         try:
-            await asyncio.to_thread(keep_drill, self._directory, drilled)
+            await asyncio.to_thread(save_drill_result, self._directory, drilled)
         except OSError as error:
             self._note(Note("notice", "drill.not_kept", f"cannot save the result of the nightly drill: {error}"))
 
     async def _drill(self) -> None:
-        found = await self._foretold()
+        found = await self._simulate()
         if isinstance(found, str):
             self._note(Note("warning", "drill.failed", f"the nightly drill could not be run: {found}"))
             return
@@ -141,16 +141,16 @@ class NightlyDrill:
             return
         if found.alert:
             self._note(Note("warning", "drill.worse", f"the nightly drill found that {found.alert}"))
-            self._tell([drill_event(found.about, _id_of(self._now()[1], found.about), found.alert)])
+            self._send_alerts([drill_event(found.about, _id_of(self._now()[1], found.about), found.alert)])
         else:
             self._note(Note("info", "drill.done", "the nightly drill found no new risks"))
         self._last = found
         await self._keep(found)
 
-    async def _foretold(self) -> Drilled | str:
+    async def _simulate(self) -> Drilled | str:
         """Run the drill process and return its result or an error message."""
         out, error = await run_job(self._command, msgspec.json.encode(self._last), LONGEST_S)
-        return await asyncio.to_thread(drilled_in, out) or error
+        return await asyncio.to_thread(decode_drill_result, out) or error
 
 
 def _id_of(document: Document, name: str) -> str:

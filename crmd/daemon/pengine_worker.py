@@ -12,7 +12,7 @@ from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
 from ipc.frames import MAX_FRAME_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.module_command import child_command
 from ipc.note import Note
-from ipc.output import rotation_waits
+from ipc.output import sighup_blocked
 from pengine.wire import (
     ApplyPatch,
     LoadDocument,
@@ -37,7 +37,7 @@ LONGEST_PAUSE_S = 5.0
 _READ_BYTES = 256 * 1024
 
 
-class PolicyWorker:
+class SchedulerProcess:
     """Manages the scheduler process, and posts exactly one `Scheduled` or `ScheduleFailed` per `schedule` call.
 
     The scheduler loads the CIB once and then applies patches. If the chain of patches breaks, the CIB is sent again
@@ -76,7 +76,7 @@ class PolicyWorker:
         pause_s = FIRST_PAUSE_S
         try:
             while True:
-                lived = await self._one_life()
+                lived = await self._run_process()
                 pause_s = FIRST_PAUSE_S if lived else min(pause_s * 2, LONGEST_PAUSE_S)
                 await asyncio.sleep(pause_s)
         finally:
@@ -95,9 +95,9 @@ class PolicyWorker:
         if self._process is not None:
             self._send_schedule(wanted)
             if len(self._outstanding) == 1:
-                self._watch_the_next()
+                self._restart_timeout()
 
-    async def look(self, request: Look | Trace) -> Seen | None:
+    async def query(self, request: Look | Trace) -> Seen | None:
         """Query service states or causes. Return None if the scheduler is not running or is computing a transition."""
         if self._process is None or self._outstanding:
             return None
@@ -110,17 +110,17 @@ class PolicyWorker:
         if self._looking is not None and not self._looking.done():
             self._looking.set_result(seen)
         if seen is not None and seen.trouble:
-            self._forget()
+            self._invalidate()
 
     def patched(self, patch: Patch) -> None:
         """Queue a CIB patch for the scheduler. It is sent later, so that it does not delay the reply to the writer."""
         if not self._loaded:
             return
         if not self._patches:
-            asyncio.get_running_loop().call_soon(self._pass_on)
+            asyncio.get_running_loop().call_soon(self._send_patches)
         self._patches.append(ApplyPatch(patch, time.time_ns() // 1_000_000))
 
-    def _pass_on(self) -> None:
+    def _send_patches(self) -> None:
         """Send the queued patches."""
         patches, self._patches = self._patches, []
         if not patches or not self._loaded or self._process is None or self._process.stdin is None:
@@ -132,31 +132,31 @@ class PolicyWorker:
 
     def replaced(self) -> None:
         """Invalidate the scheduler's copy after the CIB was replaced."""
-        self._forget()
+        self._invalidate()
 
-    def _forget(self) -> None:
+    def _invalidate(self) -> None:
         """Mark the scheduler's CIB as stale, so that it is sent again before the next request."""
         self._loaded = False
         self._patches.clear()
 
-    async def _one_life(self) -> bool:
+    async def _run_process(self) -> bool:
         """Start the scheduler process and read its replies until it exits. Return whether it replied at all."""
         pipe = asyncio.subprocess.PIPE
         try:
-            with rotation_waits():
+            with sighup_blocked():
                 process = await asyncio.create_subprocess_exec(*self._command, stdin=pipe, stdout=pipe)
         except OSError as error:
             self._note(Note("error", "pengine.start_failed", f"cannot start the scheduler: {error}"))
             return False
         self._process = process
-        self._forget()
+        self._invalidate()
         for wanted in self._outstanding:
             self._send_schedule(wanted)
-        self._watch_the_next()
+        self._restart_timeout()
         answered = await self._listen(process)
         self._process = None
         self._seen(None)
-        self._watch_the_next()
+        self._restart_timeout()
         code = await _reap(process)
         self._note(Note("warning", "pengine.ended", "the scheduler exited and will be restarted", {"exit": code}))
         while self._outstanding:
@@ -171,14 +171,14 @@ class PolicyWorker:
         while data := await process.stdout.read(_READ_BYTES):
             try:
                 for payload in frames.feed(data):
-                    self._take(payload)
+                    self._on_reply(payload)
                     answered = True
             except (FrameTooLarge, WireError) as error:
                 self._note(Note("error", "pengine.garbled", f"cannot decode the scheduler's reply: {error}"))
                 return answered
         return answered
 
-    def _take(self, payload: bytes) -> None:
+    def _on_reply(self, payload: bytes) -> None:
         reply = decode_reply(payload)
         if isinstance(reply, Seen):
             self._seen(reply)
@@ -186,7 +186,7 @@ class PolicyWorker:
         if not self._outstanding or self._outstanding[0].request != reply.request:
             raise WireError(f"the reply to request {reply.request} is out of sequence")
         self._outstanding.popleft()
-        self._watch_the_next()
+        self._restart_timeout()
         match reply:
             case Outcome():
                 self._post(Scheduled(reply.request, reply.graph, reply.notes, reply.plans, reply.topics))
@@ -195,7 +195,7 @@ class PolicyWorker:
                 self._post(ScheduleFailed(reply.request, reply.reason))
 
     def _bring_up_to_date(self) -> None:
-        self._pass_on()
+        self._send_patches()
         if not self._loaded:
             self._send(LoadDocument(self._document(), time.time_ns() // 1_000_000))
             self._loaded = True
@@ -209,7 +209,7 @@ class PolicyWorker:
         assert self._process.stdin is not None
         self._process.stdin.write(b"".join(encode_frame(encode_request(message)) for message in messages))
 
-    def _watch_the_next(self) -> None:
+    def _restart_timeout(self) -> None:
         """Restart the timeout for the oldest unanswered request."""
         if self._limit is not None:
             self._limit.cancel()

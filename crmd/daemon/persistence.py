@@ -14,14 +14,14 @@ from pathlib import Path
 
 from cib.disk.archive_listing import ARCHIVE
 from cib.disk.journal import JOURNAL
-from cib.disk.moved_values import Pair, without_values
+from cib.disk.moved_values import Pair, redact_secrets
 from cib.document import Document
 from cib.errors import CibError
 from cib.replica import StoreEffect, StoreEvent
-from cib.store import KeptCib, Store
+from cib.store import ConflictingCopy, Store
 from cib.typed.initial import is_unconfigured
 from crmd import pacemaker_files
-from crmd.daemon.loop_thread import LoopThread
+from crmd.daemon.loop_thread import WorkerThread
 from crmd.messages import Divergence
 from ipc.digits import is_number
 from ipc.modes import private
@@ -72,7 +72,7 @@ class Persistence:
         self._note = note
         self._broken = broken
         self._loop = asyncio.get_running_loop()
-        self._thread = LoopThread("store")
+        self._thread = WorkerThread("store")
 
         self._catching_up: asyncio.TimerHandle | None = None
         self._behind_since: float | None = None
@@ -80,14 +80,14 @@ class Persistence:
         self._spread = 1.0
         self._is_closed = False
 
-        self._old_values = OldValues(directory, directory.parent / "pengine")
+        self._old_values = SecretScrubber(directory, directory.parent / "pengine")
         self._looked_for = frozenset[Pair]()
         self._clearing: asyncio.TimerHandle | None = None
 
-        for kept in store.take_notes():
+        for kept in store.pop_notes():
             note(kept)
-        self._show_soon()
-        self._look_for_old_values()
+        self._schedule_export()
+        self._schedule_scrub()
 
     def put(self, effect: StoreEffect) -> None:
         """Queue a store operation. Any result is delivered through `post`."""
@@ -95,7 +95,7 @@ class Persistence:
 
     async def divergences(self) -> tuple[Divergence, ...]:
         """Return the saved conflicting copies of the CIB, newest first."""
-        return await self._thread.do(lambda: tuple(map(self._shown, self._store.divergences())))
+        return await self._thread.do(lambda: tuple(map(self._as_divergence, self._store.divergences())))
 
     async def close(self) -> None:
         """Finish the queued operations and bring cib.xml up to date, logging an error if that fails."""
@@ -119,32 +119,32 @@ class Persistence:
 
     def _perform(self, effect: StoreEffect) -> StoreEvent | None:
         event = self._store.perform(effect, journal=True)
-        self._tell()
+        self._log_notes()
         return event
 
     def _catch_up(self) -> bool:
         done = self._store.catch_up()
-        self._tell()
-        self._show()
+        self._log_notes()
+        self._export()
         return done
 
-    def _show_soon(self) -> None:
+    def _schedule_export(self) -> None:
         if self._machine is not None and not self._is_closed:
-            self._thread.put(self._show, lambda _: None, self._broken)
+            self._thread.put(self._export, lambda _: None, self._broken)
 
-    def _show(self) -> None:
+    def _export(self) -> None:
         if self._machine is None:
             return
         try:
-            pacemaker_files.show(self._machine, self._directory)
+            pacemaker_files.update_mirror(self._machine, self._directory)
         except OSError as error:
             text = f"cannot write to {pacemaker_files.DIRECTORY}, so 'pcs config' may be out of date: {error.strerror}"
             if text != self._not_shown:
                 self._note(Note("warning", "store.not_shown", text))
             self._not_shown = text
 
-    def _tell(self) -> None:
-        for note in self._store.take_notes():
+    def _log_notes(self) -> None:
+        for note in self._store.pop_notes():
             self._note(note)
 
     def _performed(self, event: StoreEvent | None) -> None:
@@ -153,8 +153,8 @@ class Persistence:
         if self._store.is_ahead and not self._is_closed:
             self._plan_catching_up()
         else:
-            self._show_soon()
-        self._look_for_old_values()
+            self._schedule_export()
+        self._schedule_scrub()
 
     def _plan_catching_up(self) -> None:
         self._last_change = self._loop.time()
@@ -179,11 +179,11 @@ class Persistence:
     def _caught_up(self, is_whole: bool) -> None:
         if not is_whole and self._catching_up is None and not self._is_closed:
             self._catching_up = self._loop.call_later(REFUSED_S, self._begin_catching_up)
-        self._look_for_old_values()
+        self._schedule_scrub()
 
     # Scrubbing secrets
 
-    def _look_for_old_values(self) -> None:
+    def _schedule_scrub(self) -> None:
         if self._store.moved != self._looked_for and self._clearing is None and not self._is_closed:
             self._clearing = self._loop.call_later(INPUTS_S, self._clear)
 
@@ -212,9 +212,9 @@ class Persistence:
         if self._old_values.changed:
             text = "removed secret parameter values from the saved copies of the CIB"
             self._note(Note("notice", "store.old_values", text, {"files": self._old_values.changed}))
-        self._look_for_old_values()
+        self._schedule_scrub()
 
-    def _shown(self, kept: KeptCib) -> Divergence:
+    def _as_divergence(self, kept: ConflictingCopy) -> Divergence:
         numbers = [int(part) if is_number(part) else 0 for part in kept.version.split(".")]
         admin_epoch, epoch, num_updates = (*numbers, 0, 0, 0)[:3]
         path = str(self._directory / kept.name)
@@ -222,7 +222,7 @@ class Persistence:
             path, (admin_epoch, epoch, num_updates), kept.digest, kept.reason, kept.kept_at, self._is_empty(kept)
         )
 
-    def _is_empty(self, kept: KeptCib) -> bool:
+    def _is_empty(self, kept: ConflictingCopy) -> bool:
         try:
             if (self._directory / kept.name).stat().st_size > _EMPTY_BYTES_MAX:
                 return False
@@ -240,7 +240,7 @@ STAMP = "cib.moved"
 """The file next to cib.xml that records which secrets have been scrubbed."""
 
 
-class OldValues:
+class SecretScrubber:
     """Removes secret values from saved copies of the CIB.
 
     It runs in the store's thread, which writes the same files.
@@ -288,7 +288,7 @@ class OldValues:
             document = bz2.decompress(data) if is_packed else data
         except (OSError, ValueError):
             return  # A crash may have truncated the file.
-        cleaned = without_values(document, self._pairs)
+        cleaned = redact_secrets(document, self._pairs)
         if cleaned == document:
             return
         _replace(path, bz2.compress(cleaned) if is_packed else cleaned, before)

@@ -19,13 +19,13 @@ from collections.abc import Iterable
 
 from cib.requests import Request
 from crmd.dc.outbox import DcOutbox
-from crmd.dc.resets import Resets
+from crmd.dc.resets import ClusterFencingStatus
 from crmd.messages import QueryNode
 from crmd.peer_messages import Forward, Term
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 
-GATE_TIMER = Timer(Whose.DC, "gate")
+GATE_TIMER = Timer(TimerOwner.DC, "gate")
 _ROUND_BITS = 32
 _QUESTION = Request("query", xpath="/cib/status/heard")
 """A query for an element that does not exist, which keeps the reply short."""
@@ -34,7 +34,7 @@ _QUESTION = Request("query", xpath="/cib/status/heard")
 class Admission:
     """Tracks which members have received the latest node states, and which are held back by a pending reset."""
 
-    def __init__(self, outbox: DcOutbox, term: Term, resets: Resets, bound_ms: int) -> None:
+    def __init__(self, outbox: DcOutbox, term: Term, resets: ClusterFencingStatus, bound_ms: int) -> None:
         self._outbox = outbox
         self._me = term.dc
         self._resets = resets
@@ -52,11 +52,11 @@ class Admission:
         return not self._awaited
 
     @property
-    def unheard(self) -> tuple[str, ...]:
+    def unconfirmed(self) -> tuple[str, ...]:
         """The members that have not confirmed the node states yet."""
         return tuple(self._awaited)
 
-    def recorded(self, members: Iterable[str], now: Milliseconds) -> None:
+    def await_confirmation(self, members: Iterable[str], now: Milliseconds) -> None:
         """Block action requests until these members confirm that they have received the new node states."""
         self._awaited = {name: self._ask(name) for name in members if name != self._me}
         if self._awaited:
@@ -64,10 +64,10 @@ class Admission:
 
     def _ask(self, name: str) -> int:
         self._last -= 1
-        self._outbox.say(name, Forward(self._last, QueryNode(0, name, _QUESTION), ""))
+        self._outbox.send(name, Forward(self._last, QueryNode(0, name, _QUESTION), ""))
         return self._last
 
-    def heard(self, name: str, number: int) -> str:
+    def on_reply(self, name: str, number: int) -> str:
         """Process a member's reply. Return its name if it was held back and can now be admitted, or an empty string."""
         # Query numbers decrease, and a reply also confirms all earlier queries.
         if number <= self._awaited.get(name, number - 1):
@@ -78,7 +78,7 @@ class Admission:
         del self._held[name]
         return name
 
-    def away(self, name: str) -> None:
+    def remove_member(self, name: str) -> None:
         """Stop tracking an unavailable member, which will either rejoin or be lost."""
         self._awaited.pop(name, None)
         self._held.pop(name, None)

@@ -36,11 +36,11 @@ from crmd.dc.outbox import (
     TakeRole,
     Upkeep,
 )
-from crmd.dc.pending_operations import entries
+from crmd.dc.pending_operations import pending_updates
 from crmd.dc.private_changes import PrivateChanges
 from crmd.dc.register import NodeRegister
 from crmd.dc.remote.nodes import RemoteNodes
-from crmd.dc.resets import Resets
+from crmd.dc.resets import ClusterFencingStatus
 from crmd.dc.tool_requests import DcClients
 from crmd.dc.withheld import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
@@ -58,22 +58,22 @@ from crmd.peer_messages import (
 )
 from crmd.recorded import other_manager
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.left_running import sentence, withhold, without_starts
+from crmd.recorded.left_running import withheld_notice, withhold, without_starts
 from crmd.states import FsaInput, State
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
 from ipc.notice import OTHER, Notices, Topic
 from ipc.units import Milliseconds
 from pengine.graph import Busy, Graph
 
-BEAT_TIMER = Timer(Whose.DC, "beat")
-RECHECK_TIMER = Timer(Whose.DC, "recheck")
-HOLD_TIMER = Timer(Whose.DC, "hold")
-BURST_TIMER = Timer(Whose.DC, "burst")
+BEAT_TIMER = Timer(TimerOwner.DC, "beat")
+RECHECK_TIMER = Timer(TimerOwner.DC, "recheck")
+HOLD_TIMER = Timer(TimerOwner.DC, "hold")
+BURST_TIMER = Timer(TimerOwner.DC, "burst")
 BURST_MS = 100
 """The minimum interval between scheduler runs for configuration changes. Cluster events are never delayed."""
-FETCH_TIMER = Timer(Whose.DC, "fetch")
-RETRY_TIMER = Timer(Whose.DC, "retry")
+FETCH_TIMER = Timer(TimerOwner.DC, "fetch")
+RETRY_TIMER = Timer(TimerOwner.DC, "retry")
 RETRY_MS = 1000
 RECHECK_MIN_MS = 500
 
@@ -98,7 +98,7 @@ class Coordinator:
         cib: CibView,
         execution: Execution,
         join: Join,
-        resets: Resets,
+        resets: ClusterFencingStatus,
         private: PrivateAttributes,
         cluster: ClusterSettings,
         last_request: int = 0,
@@ -153,7 +153,7 @@ class Coordinator:
         self._left: dict[str, int] = {}
         self._quorum: Quorum = NO_QUORUM
         self._offset_ms = 0
-        self._said: DcStatus | None = None
+        self._published: DcStatus | None = None
 
     # beginning a term
 
@@ -177,7 +177,7 @@ class Coordinator:
         self._left, self._hold, self._quorum = left, hold, quorum
         if own is not None:
             self._answered.add(self._me.name)
-            self.register.told(own, self._me.name)
+            self.register.on_join_request(own, self._me.name)
             self.remotes.joins.member_changed(self._me.name, own.connections, now)
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.begin(members, peers, own, now, known, previous)
@@ -216,7 +216,7 @@ class Coordinator:
         ours = newest == term and stamp.transition <= self.execution.number
         return newest.round if newest.view == term.view and not ours and not term.newer(newest) else None
 
-    def requested(self, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
+    def on_join_request(self, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
         """Handle a member's join request, which reports its state."""
         if self.execution.fencings.fenced.get(sender) == self._generation(sender):
             return
@@ -227,13 +227,13 @@ class Coordinator:
         if not self.join.requested(sender, request, now):
             return
         self._answered.add(sender)
-        self.register.told(request, sender)
+        self.register.on_join_request(request, sender)
         self.remotes.joins.member_changed(sender, request.connections, now)
         if self._agreed:
             # The member's replica does not count towards a majority until its join is acknowledged.
             self.take_role()
         # Requests that the member does not report as in flight never reached its executor, or were lost with it.
-        self.execution.node_away(sender, now)
+        self.execution.node_unavailable(sender, now)
         if state is not State.INTEGRATION:
             self._rejoin(sender, "joins", state, now)
 
@@ -243,22 +243,22 @@ class Coordinator:
 
     def results(self, sender: str, message: Results, now: Milliseconds) -> None:
         """Handle operation results from a joined member."""
-        if self.join.joined(sender) and not self.join.told_later(sender, message.results):
-            self.execution.came(sender, message.results, now)
+        if self.join.joined(sender) and not self.join.add_late_results(sender, message.results):
+            self.execution.receive_results(sender, message.results, now)
 
-    def unheard(self, state: State, now: Milliseconds) -> None:
+    def on_confirmation_timeout(self, state: State, now: Milliseconds) -> None:
         """Make the members that did not confirm the node states in time join again. The join has its own timeouts."""
-        for name in self.register.unheard():
+        for name in self.register.unconfirmed():
             entry = self.join.find(name)
             assert entry is not None
             self.join.offer(name, now)
             self._phase_changed(entry, "not responding", state, now)
 
-    def order_done(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
+    def on_action_reply(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
         """Handle a member's reply to an action request that produces no operation result."""
         self.join.no_longer_in_flight(sender, message.key)
-        if not self.clients.order_done(message):
-            self.execution.order_done(sender, message, now)
+        if not self.clients.on_action_reply(message):
+            self.execution.on_action_reply(sender, message, now)
 
     def peer(self, name: str, peer_state: PeerState, state: State, now: Milliseconds) -> None:
         """Handle a change in the state of a member's controller process."""
@@ -277,7 +277,7 @@ class Coordinator:
             joined = entry is not None and entry.phase is not JoinPhase.GONE
             if entry is None or joined:
                 return
-        self.join.tell_all(name)
+        self.join.require_full_state(name)
         self.join.offer(name, now)
         self._phase_changed(entry, "controller restarted", state, now)
 
@@ -292,9 +292,9 @@ class Coordinator:
 
     def _phase_changed(self, entry: JoinMember, why: str, state: State, now: Milliseconds) -> None:
         if entry.phase in (JoinPhase.ABSENT, JoinPhase.GONE, JoinPhase.OFFERED):
-            self.register.away(entry.member.name, now)
+            self.register.member_unavailable(entry.member.name, now)
             self.remotes.joins.member_changed(entry.member.name, (), now)
-            self.clients.files.away(entry.member.name, now)
+            self.clients.files.member_unavailable(entry.member.name, now)
             if self._agreed:
                 self.take_role()
         entry.recorded = False
@@ -334,11 +334,11 @@ class Coordinator:
             return True
         self._fetching = chosen.member.name
         self._outbox.note("info", "join.fetch", f"fetching the newest CIB from {self._fetching}", node=self._fetching)
-        self._outbox.say(self._fetching, FetchCib(self.term))
+        self._outbox.send(self._fetching, FetchCib(self.term))
         self._outbox.timer(FETCH_TIMER, now + self._settings.join_bound_ms * self._fetch_attempt)
         return False
 
-    def cib_here(self, sender: str, message: CibHere) -> None:
+    def on_cib_fetched(self, sender: str, message: CibHere) -> None:
         """Pass the fetched CIB to the local replica.
 
         The choice takes effect only in `adopted`. Parsing can be slow, and a replica that took the DC role earlier
@@ -356,7 +356,7 @@ class Coordinator:
         """
         self._fetching = ""
         self._agreed = True
-        self.join.tell_all()
+        self.join.require_full_state()
         for entry in self.join.members:
             if entry.phase is not JoinPhase.REQUESTED or entry.request is None or entry.request.table is not None:
                 continue
@@ -404,7 +404,7 @@ class Coordinator:
         if self._only_stops and not emptying and now >= self._hold.until:
             self._only_stops = False
             self.execution.abort("the wait for other nodes has ended", now)
-        self.execution.look_at_ended(now)
+        self.execution.check_excluded_resources(now)
         self.remotes.check_watched(now)
         self._dirty = max(self._dirty, self.execution.take_recompute())
         match state:
@@ -417,9 +417,9 @@ class Coordinator:
                 elif not self.join.requests_in or any(e.phase is JoinPhase.REQUESTED for e in self.join.members):
                     self._outbox.put(Happened(FsaInput.REJOIN))
             case State.POLICY_ENGINE:
-                self._ask(now, emptying=emptying)
+                self._request_schedule(now, emptying=emptying)
             case State.TRANSITION_ENGINE:
-                if self._to_start and self.register.all_know:
+                if self._to_start and self.register.all_confirmed:
                     self._to_start = False
                     self.execution.start(now)
                 if not self.execution.busy:
@@ -440,7 +440,7 @@ class Coordinator:
         private = self.private.gather()
         for name in self.join.acked(now):
             if name != self._me.name:
-                self._outbox.say(name, JoinAck(self.term, private, remote_nodes=True))
+                self._outbox.send(name, JoinAck(self.term, private, remote_nodes=True))
         self.join.expired(now)
         self.take_role()
 
@@ -466,7 +466,7 @@ class Coordinator:
         self.remotes.joins.members_recorded(now)
         return own
 
-    def nodes_reset_themselves(self, now: Milliseconds) -> None:
+    def record_watchdog_fencing(self, now: Milliseconds) -> None:
         """Record that nodes support watchdog self-fencing, which allows resources to start without a fence device."""
         if self._agreed and self._quorum.config_writes and (requests := self._cib.missing_watchdog()):
             self._outbox.write(Upkeep("enable have-watchdog"), requests, force=True)
@@ -483,7 +483,7 @@ class Coordinator:
         """Request a new scheduler run."""
         self._dirty = self._dirty or Due.NOW
 
-    def _ask(self, now: Milliseconds, *, emptying: bool) -> None:
+    def _request_schedule(self, now: Milliseconds, *, emptying: bool) -> None:
         if self._asked or self._writes or self._retry_at is not None or not self.execution.may_compute(now):
             return
         if self._quorum.config_writes and (requests := self._cib.outdated_watchdog()):
@@ -492,7 +492,7 @@ class Coordinator:
         if requests := self._cib.stray_states():
             self._outbox.write(Upkeep("move node states to their new IDs"), requests)
             return
-        self.private.end_with_machines()
+        self.private.clear_stale_remote_nodes()
         if requests := self.remotes.upkeep(self._quorum):
             self._outbox.write(Upkeep("record whether remote nodes are in use"), requests)
             return
@@ -527,7 +527,9 @@ class Coordinator:
         self._asked = self.last_request
         # The stops that follow a loss of quorum must not wait for a fence device.
         self._held_resources = self.register.held_resources() if self._quorum.quorate else set()
-        self._outbox.put(AskSchedule(self._asked, tuple(sorted({*self.execution.tell_busy(), *self._held_resources}))))
+        self._outbox.put(
+            AskSchedule(self._asked, tuple(sorted({*self.execution.exclude_busy_resources(), *self._held_resources})))
+        )
 
     def _transition_delay(self) -> Hold:
         """Return the hold for transition-delay. It counts from the first event, so constant events cannot extend it."""
@@ -560,7 +562,7 @@ class Coordinator:
             return
         self._asked = 0
         self._dirty = max(self._dirty, self.execution.take_recompute())
-        if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.is_as_told:
+        if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.all_busy_excluded:
             return
         planned = graph
         graph = self.remotes.admit(graph, now, quorate=self._quorum.quorate)
@@ -569,15 +571,15 @@ class Coordinator:
         absent = tuple(mark for mark in self._cib.left_running() if mark.node not in probed)
         graph, withheld = withhold(graph, absent, len(self._cib.node_names()))
         if withheld:
-            notes = (*notes, sentence(withheld))
+            notes = (*notes, withheld_notice(withheld))
         if self._only_stops:
             graph = without_starts(graph, len(self._cib.node_names()))
         if unprobed := self.register.unprobed:
             graph = without_starts(graph, len(self._cib.node_names()))
             notes = (*notes, f"No resources will be started until the fencing of {', '.join(unprobed)} has finished.")
         if elsewhere := {name: mark for name, mark in self._cib.under_other_manager().items() if name not in probed}:
-            graph = other_manager.looks_only(graph)
-            notes, plans = (*notes, other_manager.sentence(elsewhere)), ()
+            graph = other_manager.probes_only(graph)
+            notes, plans = (*notes, other_manager.passive_notice(elsewhere)), ()
         self._withheld.decided(planned, graph, now, partial=bool(self._held_resources))
         actions = self.execution.prepare(graph)
         busy = self.execution.busy
@@ -600,7 +602,7 @@ class Coordinator:
     def retry_withheld(self, now: Milliseconds) -> None:
         """Handle WITHHELD_TIMER: decide again, without aborting the transition in progress."""
         self._withheld.expired()
-        self.execution.look_again(now)
+        self.execution.request_scheduler_run(now)
 
     def schedule_failed(self, request: int, reason: str, now: Milliseconds) -> None:
         """Retry a failed scheduler run after a short delay. A repeated error is logged only once."""
@@ -624,7 +626,7 @@ class Coordinator:
         """Start the prepared transition as soon as all members have confirmed the node states."""
         self._to_start = True
 
-    def rest(self, now: Milliseconds) -> None:
+    def enter_idle(self, now: Milliseconds) -> None:
         """Become idle: clear obsolete marks and set the timer for the next periodic or time-based scheduler run."""
         if not self.execution.unfinished:
             # The plan is complete. Drop it, so that the status does not say that a fenced node must be fenced.
@@ -694,22 +696,22 @@ class Coordinator:
 
     def beat(self, state: State, advice: Notices, now: Milliseconds) -> None:
         """Broadcast the DC's periodic status, and record slow operations as pending."""
-        self._outbox.say("", self._status(state, advice, self._cib.wall))
+        self._outbox.send("", self._status(state, advice, self._cib.wall))
         self._beat(now)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE) and (
-            requests := entries(self._cib, self.execution.under_way(), now)
+            requests := pending_updates(self._cib, self.execution.under_way(), now)
         ):
             self._outbox.write(Upkeep("record pending operations"), requests)
 
-    def tell(self, state: State, advice: Notices) -> None:
+    def publish_status(self, state: State, advice: Notices) -> None:
         """Broadcast the DC's status if it has changed."""
         status = self._status(state, advice, 0)
-        if status != self._said:
-            self._said = status
-            self._outbox.say("", status)
+        if status != self._published:
+            self._published = status
+            self._outbox.send("", status)
 
     def _status(self, state: State, advice: Notices, wall: int) -> DcStatus:
-        shared = tuple(ability for ability in ABILITIES if self.join.all_know(ability))
+        shared = tuple(ability for ability in ABILITIES if self.join.all_support(ability))
         return DcStatus(self.term, state.value, self.idle(state), tuple(advice), wall, shared, tuple(advice.values()))
 
     def idle(self, state: State) -> bool:
@@ -731,6 +733,9 @@ class Coordinator:
         """
         known = self.recorded_members()
         for node, operation, _ in self.execution.under_way():
-            if node in known and self._cib.under_way(node, operation.resource, operation.transition_key) is not None:
+            if (
+                node in known
+                and self._cib.pending_entry(node, operation.resource, operation.transition_key) is not None
+            ):
                 del known[node]
         return known

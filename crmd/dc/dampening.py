@@ -16,10 +16,10 @@ from crmd.messages import Done, UpdateAttribute
 from crmd.outbox import Say
 from crmd.peer_messages import WAITING_VALUES, Dampened, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 
-DAMPEN_TIMER = Timer(Whose.DC, "dampen")
+DAMPEN_TIMER = Timer(TimerOwner.DC, "dampen")
 
 
 @dataclass(slots=True)
@@ -55,14 +55,14 @@ class Dampening:
                 self._last += 1
                 waiting = self._waiting[request.name] = _Waiting(self._last)
             waiting.values[request.node] = request.value
-            self._tell(Dampened(self._term, request.name, request.node, request.value))
+            self._broadcast(Dampened(self._term, request.name, request.node, request.value))
             self._outbox.timer(DAMPEN_TIMER.of(waiting.number), now + request.dampen_ms)
         if waiting is not None:
             waiting.askers.append((origin, number))
         else:
-            self._outbox.say(origin, ForwardAnswer(number, Done(request.id, changed=False)))
+            self._outbox.send(origin, ForwardAnswer(number, Done(request.id, changed=False)))
 
-    def over(self, number: int, now: Milliseconds) -> None:
+    def flush(self, number: int, now: Milliseconds) -> None:
         """Write an attribute's queued values after its delay has expired, and answer the waiting requests."""
         name = next(name for name, waiting in self._waiting.items() if waiting.number == number)
         waiting = self._waiting.pop(name)
@@ -71,11 +71,11 @@ class Dampening:
             requests += self._cib.set_attribute(node, name, value, permanent=False)
         self._outbox.write(Upkeep(f"the attribute {name}"), requests)
         self._execution.abort(f"the attribute {name} changed", now)
-        self._tell(Dampened(self._term, name))
+        self._broadcast(Dampened(self._term, name))
         for origin, asked in waiting.askers:
-            self._outbox.say(origin, ForwardAnswer(asked, Done(0)))
+            self._outbox.send(origin, ForwardAnswer(asked, Done(0)))
 
-    def _tell(self, news: Dampened) -> None:
+    def _broadcast(self, news: Dampened) -> None:
         """Send a queued value to the members, because agents can query the values of other nodes."""
         members = self._join.members
         if able := tuple(each.member.name for each in members if each.request and WAITING_VALUES in each.request.knows):

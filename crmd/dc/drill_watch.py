@@ -27,7 +27,7 @@ class Undo(Enum):
     ERASE = auto()
 
 
-class DrillSeen(msgspec.Struct, frozen=True):
+class DrillObservation(msgspec.Struct, frozen=True):
     """The state of a live drill as the DC observes it."""
 
     mark: DrillMark
@@ -48,7 +48,7 @@ class DrillWatch:
         self._heard_at = self._start_at = 0
         self._given_up_at: int | None = None
 
-    def look(self, seen: DrillSeen | None, now: int) -> list[Undo | Note]:
+    def check(self, seen: DrillObservation | None, now: int) -> list[Undo | Note]:
         """Return the rollback steps and log records that are due. A step is repeated until it has succeeded.
 
         `seen` is None if there is no drill or this node is not the DC.
@@ -70,7 +70,7 @@ class DrillWatch:
         )
         return [Note("warning", "drill.given_up", text, {"node": seen.mark.node}), *self._undo(seen, now, 0)]
 
-    def _undo(self, seen: DrillSeen, now: int, waited_ms: int) -> list[Undo | Note]:
+    def _undo(self, seen: DrillObservation, now: int, waited_ms: int) -> list[Undo | Note]:
         mark = seen.mark
         if mark.kind == "move" or (seen.is_member and not seen.is_going):
             return [Undo.ERASE]

@@ -10,12 +10,12 @@ from __future__ import annotations
 from crmd.states import State
 
 
-def holds_back(emptying: tuple[str, ...], state: State, *, fencing: bool) -> bool:
+def blocks_scheduling(emptying: tuple[str, ...], state: State, *, fencing: bool) -> bool:
     """Return whether scheduling must wait for a draining node. With fencing enabled, the node is fenced instead."""
     return bool(emptying) and not fencing and state is State.POLICY_ENGINE
 
 
-def sentences(emptying: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
+def drain_notices(emptying: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
     """Return the status notice that explains the wait for draining nodes."""
     if not emptying or fencing:
         return ()

@@ -12,21 +12,21 @@ from typing import Protocol
 
 from crmd.dc.outbox import ActionWritten, DcOutbox, FencedRecorded, FenceTarget, Upkeep
 from crmd.dc.remote.routes import Routes
-from crmd.dc.resets import Resets
+from crmd.dc.resets import ClusterFencingStatus
 from crmd.events import ToHeartbeat
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.orders import meta
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import KnownDown
 from ipc.digits import is_number
 from ipc.units import Milliseconds
 from pengine.graph import Action
 from stonith.device import FenceAction
 
-FENCE_RETRY_TIMER = Timer(Whose.DC, "fence")
+FENCE_RETRY_TIMER = Timer(TimerOwner.DC, "fence")
 """The backoff timer after a failed attempt, keyed by transition number and action ID."""
 
-FENCED_HERE_TIMER = Timer(Whose.DC, "fenced-here")
+FENCED_HERE_TIMER = Timer(TimerOwner.DC, "fenced-here")
 """The timer for `OWN_REBOOT_MS`, keyed by request number and the fenced generation."""
 
 OWN_REBOOT_MS = 100
@@ -61,7 +61,7 @@ class Transitions(Protocol):
     def abort(self, reason: str, now: Milliseconds) -> None:
         """Abort the open transitions and request a scheduler run."""
 
-    def node_away(self, node: str, now: Milliseconds) -> None:
+    def node_unavailable(self, node: str, now: Milliseconds) -> None:
         """Fail the actions in flight on an unavailable node."""
 
     def remote_lost(self, node: str, now: Milliseconds) -> None:
@@ -80,7 +80,7 @@ class _Fencing:
     """Whether another member is already fencing the target for an earlier DC, in which case its result is awaited."""
 
 
-class FencingOrders:
+class FencingRequests:
     """Tracks the fencing requests of one DC term."""
 
     def __init__(
@@ -88,7 +88,7 @@ class FencingOrders:
         outbox: DcOutbox,
         me: str,
         cib: CibView,
-        resets: Resets,
+        resets: ClusterFencingStatus,
         transitions: Transitions,
         joined: Callable[[str], bool],
         routes: Routes,
@@ -133,7 +133,7 @@ class FencingOrders:
             FenceTarget(self._last, target, kind, self._transitions.stonith_timeout_ms, delay_ms, action.reason)
         )
 
-    def pause_over(self, action: Action, now: Milliseconds) -> None:
+    def retry(self, action: Action, now: Milliseconds) -> None:
         """Retry a fencing action whose backoff has ended."""
         self._not_before.pop(action.node_name or "", None)
         self.fire(action, now)
@@ -143,7 +143,7 @@ class FencingOrders:
         self._not_before.clear()
         self._failures.clear()
 
-    def is_asked(self, transition: int, action: Action) -> bool:
+    def is_in_progress(self, transition: int, action: Action) -> bool:
         """Return whether a fencer is working on this action, as opposed to the action waiting for a retry."""
         asked = ((entry.transition, entry.action_id) for entry in self._requests.values())
         return (transition, action.id) in asked
@@ -183,14 +183,14 @@ class FencingOrders:
         elif self._joined(entry.target):
             self._outbox.timer(FENCED_HERE_TIMER.of(identity, life), now + OWN_REBOOT_MS)
         else:
-            self._over(identity, life, now)
+            self._record_fenced(identity, life, now)
 
     def had_time_to_reboot(self, identity: int, life: int, now: Milliseconds) -> None:
         """Record a joined member as fenced after it has had time to reboot itself."""
         if identity in self._requests:
-            self._over(identity, life, now)
+            self._record_fenced(identity, life, now)
 
-    def _over(self, identity: int, life: int, now: Milliseconds) -> None:
+    def _record_fenced(self, identity: int, life: int, now: Milliseconds) -> None:
         entry = self._requests[identity]
         if self._resets.last_seen(entry.target) != life:
             # The target restarted after the device began, so its new incarnation may not have been fenced.
@@ -200,7 +200,7 @@ class FencingOrders:
             self._transitions.abort(f"{entry.target} was fenced but has rejoined since", now)
             return
         is_remote = self._cib.is_remote(entry.target)
-        self._transitions.node_away(entry.target, now)
+        self._transitions.node_unavailable(entry.target, now)
         for node in [node for node, session in self._routes.sessions.items() if session.owner == entry.target]:
             # The graph may fence the node next, although a member that failed to connect earlier could take over.
             self._transitions.remote_lost(node, now)
@@ -210,7 +210,7 @@ class FencingOrders:
             self._outbox.put(ToHeartbeat(KnownDown(entry.target, life)))
         if requests := self._cib.clear_marks((entry.target,)):
             self._outbox.write(Upkeep("clear the marks of a fenced node"), requests, force=True)
-        if self._cib.takes_histories_along(entry.target):
+        if self._cib.has_migration_targets_to_probe(entry.target):
             self._transitions.abort(f"resources that were migrating from {entry.target} must be probed", now)
         down = self._routes.mark_down(entry.target, fenced=True) if is_remote else self._cib.fenced(entry.target)
         self._outbox.write(FencedRecorded(entry.target), down)

@@ -7,24 +7,24 @@ from typing import NamedTuple
 
 from crmd.dc.in_flight_load import Load
 from crmd.dc.outbox import DcOutbox
-from crmd.dc.pending_operations import UnderWay
+from crmd.dc.pending_operations import InFlightOperation
 from crmd.recorded.orders import nodes_of
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 from lrmd.messages import Operation
 from pengine.graph import Busy
 
-FOREIGN_TIMER = Timer(Whose.DC, "foreign")
+FOREIGN_TIMER = Timer(TimerOwner.DC, "foreign")
 _GRACE_MS = 60_000
 """An operation is considered lost this long after its timeout."""
 
 
 class _Adopted(NamedTuple):
-    what: UnderWay
+    what: InFlightOperation
     deadline: Milliseconds
 
 
-class ForeignOperations:
+class InheritedOperations:
     """The operations in flight that the DC inherited from joining nodes.
 
     They are matched by node, transition key and resource, because operations that a node starts itself share one key.
@@ -38,7 +38,7 @@ class ForeignOperations:
     def __bool__(self) -> bool:
         return bool(self._open)
 
-    def under_way(self) -> list[UnderWay]:
+    def under_way(self) -> list[InFlightOperation]:
         """Return all inherited operations that are still in flight."""
         return [each.what for each in self._open]
 
@@ -56,7 +56,7 @@ class ForeignOperations:
         """The start time of the most recent inherited operation."""
         return max((each.what.since for each in self._open), default=Milliseconds(0))
 
-    def take(self, node: str, found: Iterable[UnderWay], now: Milliseconds) -> None:
+    def adopt(self, node: str, found: Iterable[InFlightOperation], now: Milliseconds) -> None:
         """Replace a node's inherited operations with those that it reported when joining."""
         self.drop(node)
         for what in found:

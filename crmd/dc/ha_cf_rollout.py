@@ -13,13 +13,13 @@ from crmd.dc.outbox import DcOutbox
 from crmd.messages import ChangeFiles, Failed, FilesChanged, NodeFiles
 from crmd.peer_messages import FILES, FilesOrder, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.config.key_compatibility import ADVICE, accepts, key_conflicts
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from ipc import exit_codes
 from ipc.units import Milliseconds
 
-FILES_TIMER = Timer(Whose.DC, "files")
+FILES_TIMER = Timer(TimerOwner.DC, "files")
 ANSWER_MS = 60_000
 """How long to wait for a member. It allows for slow resolution of the host names in ha.cf."""
 NOT_ALL = (
@@ -44,7 +44,7 @@ class FileChanges:
         self._answers: dict[str, FilesTaken | None] = {}
         """Each member's reply, or None while it is outstanding."""
 
-    def asked(self, origin: str, message: Forward, request: ChangeFiles, now: Milliseconds) -> None:
+    def submit(self, origin: str, message: Forward, request: ChangeFiles, now: Milliseconds) -> None:
         """Queue a client's change, and start it if no other change is in progress."""
         self._queue.append((origin, message.number, request))
         if len(self._queue) == 1:
@@ -52,54 +52,54 @@ class FileChanges:
 
     def _begin(self, now: Milliseconds) -> None:
         while self._queue:
-            if self._join.all_know(FILES):
-                self._order(now, trial=True)
+            if self._join.all_support(FILES):
+                self._send_to_members(now, trial=True)
                 return
             self._refuse(*NOT_ALL)
 
-    def _order(self, now: Milliseconds, *, trial: bool) -> None:
+    def _send_to_members(self, now: Milliseconds, *, trial: bool) -> None:
         _, _, request = self._queue[0]
         self._number += 1
         self._trial = trial
         self._answers = {entry.member.name: None for entry in self._join.members}
         for name in self._answers:
-            self._outbox.say(name, FilesOrder(self._term, TakeFiles(self._number, request.change, trial)))
+            self._outbox.send(name, FilesOrder(self._term, TakeFiles(self._number, request.change, trial)))
         self._outbox.timer(FILES_TIMER, now + ANSWER_MS)
 
-    def answered(self, sender: str, taken: FilesTaken, now: Milliseconds) -> None:
+    def on_reply(self, sender: str, taken: FilesTaken, now: Milliseconds) -> None:
         """Record a member's result for the current change or its dry run."""
         if taken.number == self._number and self._answers.get(sender, taken) is None:
             self._answers[sender] = taken
-            self._go_on(now)
+            self._advance(now)
 
-    def away(self, name: str, now: Milliseconds) -> None:
+    def member_unavailable(self, name: str, now: Milliseconds) -> None:
         """Record a failure for a member whose controller exited before replying."""
         if name in self._answers and self._answers[name] is None:
             text = "the controller exited before it replied"
             self._answers[name] = FilesTaken(self._number, ok=False, problems=(text,))
-            self._go_on(now)
+            self._advance(now)
 
     def expired(self, now: Milliseconds) -> None:
         """Record a failure for each member that has not replied in time."""
         late = FilesTaken(self._number, ok=False, problems=(f"no reply within {ANSWER_MS // 1000} s",))
         self._answers = {name: taken or late for name, taken in self._answers.items()}
-        self._go_on(now)
+        self._advance(now)
 
-    def _go_on(self, now: Milliseconds) -> None:
+    def _advance(self, now: Milliseconds) -> None:
         answers = {name: taken for name, taken in self._answers.items() if taken is not None}
         if not self._queue or len(answers) < len(self._answers):
             return
         self._outbox.cancel(FILES_TIMER)
         _, _, request = self._queue[0]
         if self._trial and not request.trial:
-            wrong = [text for name, taken in answers.items() if not taken.ok for text in _told(name, taken)]
-            if wrong or (wrong := _apart(answers) or _unsafe_switch(answers)):
+            wrong = [text for name, taken in answers.items() if not taken.ok for text in _member_errors(name, taken)]
+            if wrong or (wrong := _missing_keys(answers) or _unsafe_switch(answers)):
                 self._refuse(
                     "no files were changed, because the change cannot be applied on every member", tuple(wrong)
                 )
                 self._begin(now)
             else:
-                self._order(now, trial=False)
+                self._send_to_members(now, trial=False)
             return
         members = tuple(NodeFiles(name, taken) for name, taken in answers.items())
         off = tuple(name for name in self._cib.node_names() if name not in answers)
@@ -112,10 +112,10 @@ class FileChanges:
     def _answer(self, reply: FilesChanged | Failed) -> None:
         origin, number, _ = self._queue.popleft()
         self._answers = {}
-        self._outbox.say(origin, ForwardAnswer(number, reply))
+        self._outbox.send(origin, ForwardAnswer(number, reply))
 
 
-def _told(name: str, taken: FilesTaken) -> list[str]:
+def _member_errors(name: str, taken: FilesTaken) -> list[str]:
     return [f"{name}: {problem}" for problem in taken.problems]
 
 
@@ -123,7 +123,7 @@ def _unsafe_switch(answers: dict[str, FilesTaken]) -> list[str]:
     return [f"{conflict}: {ADVICE}" for conflict in key_conflicts(answers).values()]
 
 
-def _apart(answers: dict[str, FilesTaken]) -> list[str]:
+def _missing_keys(answers: dict[str, FilesTaken]) -> list[str]:
     """Return an error for each member that would use a key that other members lack.
 
     This is checked for every change, because members reload their entire files, including any manual edits.

@@ -10,18 +10,18 @@ from collections.abc import Callable, Collection
 
 from heartbeat.messages import Quorum
 
-HEAD_START_MS = 5000
+FENCING_DELAY_MS = 5000
 """The default delay, which is longer than most devices need.
 
 `pcmk_delay_base` and `priority-fencing-delay` replace it.
 """
 
 
-def head_start_ms(
+def fencing_delay_ms(
     quorum: Quorum, members: Collection[str], me: str, target: str, running_on: Callable[[str], int]
 ) -> int:
     """Return how long to wait before fencing `target`. `running_on` returns a node's last known resource count."""
     if quorum.expected != 2 or quorum.basis != "two_node" or quorum.undisputed or target in members:
         return 0
     mine, its = running_on(me), running_on(target)
-    return HEAD_START_MS if (-its, target) < (-mine, me) else 0
+    return FENCING_DELAY_MS if (-its, target) < (-mine, me) else 0

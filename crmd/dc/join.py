@@ -19,12 +19,12 @@ from msgspec.structs import replace
 
 from crmd.outbox import Outbox
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term, result_key
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Member, PeerState
 from ipc.units import Milliseconds
 from lrmd.messages import Finished
 
-JOIN_TIMER = Timer(Whose.DC, "join")
+JOIN_TIMER = Timer(TimerOwner.DC, "join")
 UNFENCED_BOUND_MS = 90_000
 """Without fencing, how long to wait for a member to rejoin or to report that its controller is gone.
 
@@ -118,7 +118,7 @@ class Join:
                 self._appear(member.name, peers.get(member.name, "up"), now)
         self._set_timer()
 
-    def tell_all(self, name: str = "") -> None:
+    def require_full_state(self, name: str = "") -> None:
         """Require a full state report in the next join of the named member, or of all members by default."""
         if name:
             self._known.pop(name, None)
@@ -127,7 +127,7 @@ class Join:
 
     def peer(self, name: str, state: PeerState, now: Milliseconds) -> None:
         """Update a member's join phase after its controller started, began restarting or was given up."""
-        self.tell_all(name)
+        self.require_full_state(name)
         self._appear(name, state, now)
 
     def _appear(self, name: str, state: PeerState, now: Milliseconds) -> None:
@@ -156,12 +156,12 @@ class Join:
         entry.phase = JoinPhase.OFFERED
         entry.since = now
         entry.deadline = Milliseconds(now + self._join_bound_ms)
-        self._say_offer(entry)
+        self._send_offer(entry)
         self._set_timer()
 
-    def _say_offer(self, entry: JoinMember) -> None:
+    def _send_offer(self, entry: JoinMember) -> None:
         previous = self._previous if self._known.get(entry.member.name) == entry.member else NO_TERM
-        self._outbox.say(entry.member.name, Offer(self.term, self._incarnation, previous, tells_first=True))
+        self._outbox.send(entry.member.name, Offer(self.term, self._incarnation, previous, tells_first=True))
 
     def requested(self, name: str, request: JoinRequest, now: Milliseconds) -> bool:
         """Store a member's join request. Return False if the member is unknown or the request is for another term."""
@@ -173,7 +173,7 @@ class Join:
         entry.phase = JoinPhase.REQUESTED
         entry.request = request
         entry.recorded = False
-        self.tell_all(name)
+        self.require_full_state(name)
         return True
 
     def acked(self, now: Milliseconds) -> list[str]:
@@ -195,7 +195,7 @@ class Join:
         entry.phase, self._answered_at = JoinPhase.CONFIRMED, now
         return True
 
-    def told_later(self, name: str, results: tuple[Finished, ...]) -> bool:
+    def add_late_results(self, name: str, results: tuple[Finished, ...]) -> bool:
         """Add results to a member's join request if that request has not been recorded yet, and return whether they
         were added.
 
@@ -227,8 +227,8 @@ class Join:
                 continue
             if entry.phase is JoinPhase.OFFERED and not accepted:
                 entry.deadline = Milliseconds(now + self._join_bound_ms)
-                self._miss(name, entry)
-                self._say_offer(entry)
+                self._log_unresponsive(name, entry)
+                self._send_offer(entry)
                 continue
             if not self.fencing and now < entry.since + UNFENCED_BOUND_MS:
                 entry.deadline = Milliseconds(min(now + self._join_bound_ms, entry.since + UNFENCED_BOUND_MS))
@@ -244,7 +244,7 @@ class Join:
         running = [entry for entry in self._members.values() if entry.phase not in (JoinPhase.ABSENT, JoinPhase.GONE)]
         return 2 * sum(entry.phase is not JoinPhase.OFFERED for entry in running) > len(running)
 
-    def _miss(self, name: str, entry: JoinMember) -> None:
+    def _log_unresponsive(self, name: str, entry: JoinMember) -> None:
         if entry.missed:
             return
         entry.missed = True
@@ -266,7 +266,7 @@ class Join:
         """All members of the view, sorted by name."""
         return tuple(self._members.values())
 
-    def all_know(self, ability: str) -> bool:
+    def all_support(self, ability: str) -> bool:
         """Return whether every member has reported that it supports a capability."""
         return all(entry.request is not None and ability in entry.request.knows for entry in self._members.values())
 

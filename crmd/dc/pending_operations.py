@@ -21,7 +21,7 @@ _RECORDED = ("start", "stop", "monitor", "promote", "demote", "migrate_to", "mig
 """The actions recorded as pending. A reload would overwrite the start entry that shows the resource as active."""
 
 
-class UnderWay(NamedTuple):
+class InFlightOperation(NamedTuple):
     """An operation in flight, with its node and start time."""
 
     node: str
@@ -29,7 +29,7 @@ class UnderWay(NamedTuple):
     since: Milliseconds
 
 
-def entries(cib: CibView, under_way: Iterable[UnderWay], now: Milliseconds) -> list[Request]:
+def pending_updates(cib: CibView, under_way: Iterable[InFlightOperation], now: Milliseconds) -> list[Request]:
     """Return the CIB updates that record slow operations as pending."""
     requests: list[Request] = []
     for node, operation, since in under_way:
@@ -40,14 +40,14 @@ def entries(cib: CibView, under_way: Iterable[UnderWay], now: Milliseconds) -> l
         if (
             wanted
             and now - since >= LONG_MS
-            and cib.under_way(node, operation.resource, operation.transition_key) is None
+            and cib.pending_entry(node, operation.resource, operation.transition_key) is None
         ):
-            requests += cib.record_under_way(node, operation, cib.wall - (now - since) // 1000)
-            requests += shutdown_locks.while_under_way(cib, node, operation)
+            requests += cib.record_pending(node, operation, cib.wall - (now - since) // 1000)
+            requests += shutdown_locks.while_pending(cib, node, operation)
     return requests
 
 
 def under_way_since(cib: CibView, node: str, operation: Operation, now: Milliseconds) -> Milliseconds:
     """Return an inherited operation's start time from its pending entry in the CIB, or `now` if it has none."""
-    entry = cib.under_way(node, operation.resource, operation.transition_key)
+    entry = cib.pending_entry(node, operation.resource, operation.transition_key)
     return now if entry is None else Milliseconds(now - max(0, cib.wall - entry.last_rc_change) * 1000)

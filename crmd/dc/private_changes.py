@@ -16,10 +16,10 @@ from collections import deque
 from cib.editing.merge import incremented
 from cib.requests import Request
 from cib.typed.changes import AttributeChanged, Change
-from cib.typed.transient import may_decide
+from cib.typed.transient import may_affect_scheduling
 from crmd.dc.join import Join, JoinPhase
 from crmd.dc.outbox import DcOutbox, PrivateWritten
-from crmd.member.private_attributes import PrivateAttributes, excess
+from crmd.member.private_attributes import PrivateAttributes, limit_error
 from crmd.messages import Done, Failed, UpdateAttribute
 from crmd.outbox import Say
 from crmd.peer_messages import PRIVATE_ATTRIBUTES, ForwardAnswer, PrivateChanged, PrivateSet, Term
@@ -41,7 +41,7 @@ class PrivateChanges:
         """Whether private attributes are stored in the CIB, or None until the members have been recorded."""
         self._waiting: deque[tuple[str, int, UpdateAttribute]] = deque()
         self._writes = 0
-        self._lives: dict[str, int] = {}
+        self._generations: dict[str, int] = {}
         """The generation to which each remote node's attributes belong, as far as is known in this term."""
 
     # members
@@ -49,7 +49,9 @@ class PrivateChanges:
     def gather(self) -> tuple[PrivateSet, ...]:
         """Merge the newest attribute sets of the joining members, and return all sets for the join acknowledgement."""
         joining = (entry.request for entry in self._join.members if entry.phase is JoinPhase.REQUESTED)
-        self._tell(self._kept.take(each for request in joining if request is not None for each in request.private))
+        self._broadcast(
+            self._kept.merge(each for request in joining if request is not None for each in request.private)
+        )
         return self._kept.sets
 
     def recorded(self) -> None:
@@ -63,16 +65,16 @@ class PrivateChanges:
             self._move_into_cib()
         else:
             self._move_out_of_cib()
-        self._go_on()
+        self._process_queue()
 
-    def end_with_machines(self) -> None:
+    def clear_stale_remote_nodes(self) -> None:
         """Clear the private attributes of remote nodes that the CIB shows as down or restarted."""
         for node in (node for node in self._kept.nodes if self._cib.is_remote(node)):
             state = state_of(self._cib, node)
-            is_over = not state.in_ccm or self._lives.get(node, state.life) != state.life
-            self._lives[node] = state.life
+            is_over = not state.in_ccm or self._generations.get(node, state.life) != state.life
+            self._generations[node] = state.life
             if is_over and not state.in_maintenance:
-                self._tell((self._kept.put(node, {}, self._term),))
+                self._broadcast((self._kept.put(node, {}, self._term),))
 
     def _move_into_cib(self) -> None:
         requests: list[Request] = []
@@ -80,7 +82,7 @@ class PrivateChanges:
             if self._join.find(node) is None:
                 requests += self._cib.delete_transient(node, self._cib.private(node))
             else:
-                requests += self._cib.set_private(node, self._kept.of(node))
+                requests += self._cib.set_private(node, self._kept.values_for(node))
         if requests or self._kept.nodes:
             self._write(PrivateWritten(), requests)
 
@@ -89,12 +91,12 @@ class PrivateChanges:
         for node in self._cib.node_rows():
             values = self._cib.private(node)
             if values and self._join.find(node) is not None:
-                self._tell((self._kept.put(node, self._kept.of(node) | values, self._term),))
+                self._broadcast((self._kept.put(node, self._kept.values_for(node) | values, self._term),))
             requests += self._cib.delete_transient(node, values)
         if requests:
             self._write(PrivateWritten(), requests)
 
-    def _tell(self, sets: tuple[PrivateSet, ...]) -> None:
+    def _broadcast(self, sets: tuple[PrivateSet, ...]) -> None:
         able = tuple(
             entry.member.name
             for entry in self._join.members
@@ -105,29 +107,29 @@ class PrivateChanges:
 
     # changes
 
-    def asked(self, origin: str, number: int, request: UpdateAttribute) -> None:
+    def submit(self, origin: str, number: int, request: UpdateAttribute) -> None:
         """Queue an attribute change that a member forwarded. Only the first join of the term delays it."""
         self._waiting.append((origin, number, request))
-        self._go_on()
+        self._process_queue()
 
-    def _go_on(self) -> None:
+    def _process_queue(self) -> None:
         while self._waiting and self._in_cib is not None and not self._writes:
             origin, number, request = self._waiting.popleft()
             if reply := self._change(origin, number, request):
-                self._outbox.say(origin, ForwardAnswer(number, reply))
+                self._outbox.send(origin, ForwardAnswer(number, reply))
 
     def _change(self, origin: str, number: int, request: UpdateAttribute) -> Done | Failed | None:
         """Apply an attribute change and return the reply, or None if the reply must wait for a CIB write."""
         node, name, value = request.node, request.name, request.value
         if self._cib.is_remote(node):
-            self.end_with_machines()
-            self._lives[node] = state_of(self._cib, node).life
-        values = self._cib.private(node) if self._in_cib else self._kept.of(node)
+            self.clear_stale_remote_nodes()
+            self._generations[node] = state_of(self._cib, node).life
+        values = self._cib.private(node) if self._in_cib else self._kept.values_for(node)
         if value is not None:
             value = incremented("value", values.get(name, "0"), value)
         if value == values.get(name) or self._kept.has_counted(node, (origin, number)):
             return Done(0, changed=False)
-        if why := excess(node, values, name, value):
+        if why := limit_error(node, values, name, value):
             return Failed(0, exit_codes.DATA_ERROR, why)
         counted = ((origin, number),) if value != request.value else ()
         if self._in_cib:
@@ -138,7 +140,7 @@ class PrivateChanges:
             del values[name]
         else:
             values[name] = value
-        self._tell((self._kept.put(node, values, self._term, *counted),))
+        self._broadcast((self._kept.put(node, values, self._term, *counted),))
         return Done(0)
 
     # in the CIB
@@ -154,11 +156,11 @@ class PrivateChanges:
             moved = [self._kept.put(node, {}, self._term) for node in self._kept.nodes]
             if purpose.counted_on:
                 moved.append(self._kept.put(purpose.counted_on, {}, self._term, (purpose.origin, purpose.number)))
-            self._tell(tuple(moved))
+            self._broadcast(tuple(moved))
         if purpose.origin:
             reply = Failed(0, exit_codes.ERROR, reason) if reason else Done(0)
-            self._outbox.say(purpose.origin, ForwardAnswer(purpose.number, reply))
-        self._go_on()
+            self._outbox.send(purpose.origin, ForwardAnswer(purpose.number, reply))
+        self._process_queue()
 
     def others_changed(self, changes: list[Change]) -> list[Change]:
         """Return the external CIB changes that do not concern private attributes.
@@ -177,4 +179,4 @@ class PrivateChanges:
             return False
         if change.value is not None and change.name in self._cib.private(change.node):
             return True
-        return bool(self._in_cib) and not may_decide(self._cib.document, change.name)
+        return bool(self._in_cib) and not may_affect_scheduling(self._cib.document, change.name)

@@ -34,7 +34,7 @@ def runs_nothing(request: JoinRequest, row: NodeRow | None) -> bool:
     return not request.table.active_order and not any(state.unknown for state in request.table.resources)
 
 
-def spared(
+def lost_idle_nodes(
     members: Collection[JoinMember], rows: Mapping[str, NodeRow], nodes: Collection[str], left: Collection[str]
 ) -> tuple[str, ...]:
     """Return the lost nodes that certainly run no resources and therefore need no fencing.

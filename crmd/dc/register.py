@@ -17,13 +17,13 @@ from crmd.dc.admission import Admission
 from crmd.dc.execution import Execution
 from crmd.dc.join import Join, JoinMember, JoinPhase
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
-from crmd.dc.quarantine import runs_nothing, spared, waits_for_quorum
+from crmd.dc.quarantine import lost_idle_nodes, runs_nothing, waits_for_quorum
 from crmd.dc.remote import containers
-from crmd.dc.resets import Resets
+from crmd.dc.resets import ClusterFencingStatus
 from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView, NodeRow
-from crmd.recorded.other_manager import noted
+from crmd.recorded.other_manager import saved_attributes
 from crmd.recorded.result_places import may_run
 from heartbeat.messages import Member, Quorum
 from ipc.notice import Notices, state_topic
@@ -42,7 +42,7 @@ class NodeRegister:
         cib: CibView,
         join: Join,
         execution: Execution,
-        resets: Resets,
+        resets: ClusterFencingStatus,
         answer_bound_ms: int,
     ) -> None:
         self._outbox = outbox
@@ -61,51 +61,51 @@ class NodeRegister:
     # Confirmation by the members
 
     @property
-    def all_know(self) -> bool:
+    def all_confirmed(self) -> bool:
         """Whether all members have confirmed the latest node states, so that actions may be requested."""
         return self._gate.open
 
     def written(self, members: dict[str, Member], now: Milliseconds) -> None:
         """Ask the members, except those that are leaving, to confirm the newly written node states."""
         rows = self._cib.node_rows()
-        self._gate.recorded((name for name in members if not self._leaves(rows.get(name))), now)
+        self._gate.await_confirmation((name for name in members if not self._leaves(rows.get(name))), now)
 
-    def unheard(self) -> tuple[str, ...]:
+    def unconfirmed(self) -> tuple[str, ...]:
         """Return the members that have not confirmed the node states, ignoring those that were allowed to shut down."""
         rows = self._cib.node_rows()
-        for name in [name for name in self._gate.unheard if self._leaves(rows.get(name))]:
-            self._gate.away(name)
-        return self._gate.unheard
+        for name in [name for name in self._gate.unconfirmed if self._leaves(rows.get(name))]:
+            self._gate.remove_member(name)
+        return self._gate.unconfirmed
 
     @staticmethod
     def _leaves(row: NodeRow | None) -> bool:
         return row is not None and not row.expected_member and not row.pending
 
-    def heard(self, sender: str, number: int, now: Milliseconds) -> None:
+    def on_confirmation(self, sender: str, number: int, now: Milliseconds) -> None:
         """Handle a member's confirmation, and admit the member if it was held back and is no longer being fenced."""
-        if name := self._gate.heard(sender, number):
+        if name := self._gate.on_reply(sender, number):
             self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
             self._execution.abort(f"the fencing of {name} has ended and the node is responding", now)
 
-    def away(self, name: str, now: Milliseconds) -> None:
+    def member_unavailable(self, name: str, now: Milliseconds) -> None:
         """Drop the actions and fencing operations of a member whose controller has become unavailable."""
-        self._gate.away(name)
+        self._gate.remove_member(name)
         self._resets.forget(name)
         self._release_silent(now)
         self._gate.resets_changed()
-        self._execution.node_away(name, now)
+        self._execution.node_unavailable(name, now)
         self._execution.fencings.resets_changed(now)
 
     # resets
 
-    def told(self, request: JoinRequest, sender: str) -> None:
+    def on_join_request(self, request: JoinRequest, sender: str) -> None:
         """Store the fencer status from a member's join request."""
-        self._resets.told(sender, request.fencing)
-        self._gate.away(sender)
+        self._resets.update(sender, request.fencing)
+        self._gate.remove_member(sender)
 
-    def fencing_told(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
+    def on_fencer_status(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
         """Store a member's new fencer status, and act on it if node states have been `recorded` in this term."""
-        over = self._resets.told(sender, fencing)
+        over = self._resets.update(sender, fencing)
         if recorded:
             self._resets_changed(over, now)
 
@@ -211,18 +211,18 @@ class NodeRegister:
 
     def record(self, quorum: Quorum, left: dict[str, int], now: Milliseconds) -> None:
         """Write the state of the joined members and of all absent nodes. `left` holds the nodes that left cleanly."""
-        if self._join.all_know(NODE_NUMBERS):
-            self._cib.give_numbers(entry.member.name for entry in self._join.members)
+        if self._join.all_support(NODE_NUMBERS):
+            self._cib.assign_node_ids(entry.member.name for entry in self._join.members)
         entered = [*self._cib.missing_nodes(), *self._cib.numbers.to_keep(self._cib.document)]
         if quorum.config_writes:
             entered += self._cib.missing_marks()
         self._outbox.write(NodesEntered(), entered, force=True)
         requests = self._cib.dc(self._me, quorum.quorate)
         rows = self._cib.node_rows()
-        over = [name for name in self._resets.over() if not self._join.joined(name)]
+        over = [name for name in self._resets.fenced_nodes() if not self._join.joined(name)]
         idle = self._idle_and_gone(rows, left) if quorum.quorate else ()
         names = []
-        told: dict[str, dict[str, containers.NodesPart]] = {}
+        told: dict[str, dict[str, containers.NodeReport]] = {}
         for entry in self._join.members:
             name = entry.member.name
             if entry.phase is JoinPhase.CONFIRMED and not entry.recorded and entry.request is not None:
@@ -230,7 +230,7 @@ class NodeRegister:
                 parts = told[name] = containers.by_node(name, request.table, request.unrecorded, request.in_flight)
                 own = replace(request, table=parts[name].table(request.table))
                 requests += self._member_requests(entry, own, rows.get(name), quorum)
-                requests += self._execution.inside(name, request.table, parts)
+                requests += self._execution.bundle_node_updates(name, request.table, parts)
                 names.append(name)
             elif entry.phase is JoinPhase.GONE and name not in over and not self._was_fenced(entry.member):
                 requests += self._without_controller(entry.member, rows.get(name))
@@ -254,10 +254,10 @@ class NodeRegister:
 
     def _without_controller(self, member: Member, row: NodeRow | None) -> list[CibRequest]:
         name = member.name
-        if self._is_new_life(member, row):
+        if self._is_new_incarnation(member, row):
             # Clear the old incarnation's attributes now. Once the node is recorded as a member, they would look
             # current.
-            return [*self._cib.controller_gone(name, let_go=False), *self._begin_life(name, None)]
+            return [*self._cib.controller_gone(name, let_go=False), *self._reset_attributes(name, None)]
         return self._cib.controller_gone(name, let_go=self._leaves(row) and SHUTDOWN in self._cib.transient(name))
 
     def _was_fenced(self, member: Member) -> bool:
@@ -265,7 +265,7 @@ class NodeRegister:
 
     def _idle_and_gone(self, rows: dict[str, NodeRow], left: dict[str, int]) -> tuple[str, ...]:
         """Return and log the lost nodes that need no fencing because they never ran a resource."""
-        names = spared(self._join.members, rows, self._cib.node_names(), left)
+        names = lost_idle_nodes(self._join.members, rows, self._cib.node_names(), left)
         for name in names:
             text = f"{name} was lost before it ran any resources, so it does not need to be fenced"
             self._outbox.note("notice", "join.spared", text, node=name)
@@ -288,18 +288,18 @@ class NodeRegister:
             requests += self._cib.replace_history(name, request.table)
             requests += shutdown_locks.kept(self._cib, name)
         if request.table is not None and request.attributes is not None:
-            requests += self._cib.replace_transient(name, _of_this_life(request.attributes))
-        elif request.table is not None and self._is_new_life(entry.member, row):
-            requests += self._begin_life(name, request.table)
+            requests += self._cib.replace_transient(name, _without_shutdown(request.attributes))
+        elif request.table is not None and self._is_new_incarnation(entry.member, row):
+            requests += self._reset_attributes(name, request.table)
         elif SHUTDOWN in self._cib.transient(name):
             requests += self._cib.delete_transient(name, (SHUTDOWN,))
         if request.stopping:
-            requests += self._cib.ask_to_leave(name)
+            requests += self._cib.request_shutdown(name)
         return requests
 
-    def _begin_life(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
+    def _reset_attributes(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
         # Keep the attributes that were taken over from another cluster manager.
-        kept = noted(self._cib.under_other_manager().get(name, {})) or self._scores_kept(name, table)
+        kept = saved_attributes(self._cib.under_other_manager().get(name, {})) or self._scores_kept(name, table)
         return self._cib.replace_transient(name, kept)
 
     def _scores_kept(self, name: str, table: ResourceTable | None) -> dict[str, str]:
@@ -316,7 +316,7 @@ class NodeRegister:
             if mark.node == name and left.score and (known is None or left.id in known)
         }
 
-    def _is_new_life(self, member: Member, row: NodeRow | None) -> bool:
+    def _is_new_incarnation(self, member: Member, row: NodeRow | None) -> bool:
         """Return whether the node has restarted since its transient attributes were written, which makes them obsolete.
 
         A node that returned before it was recorded as gone is recognised by its generation.
@@ -333,7 +333,7 @@ class NodeRegister:
         return []
 
 
-def _of_this_life(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
+def _without_shutdown(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
     """Return a member's attributes without `shutdown`, which the join request reports separately.
 
     A member whose previous join was interrupted reports the attributes of its last incarnation. A stale `shutdown`

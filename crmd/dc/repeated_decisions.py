@@ -22,7 +22,7 @@ FREE_IN_VAIN = 3
 FIRST_PAUSE_MS = 1000
 LONGEST_PAUSE_MS = 5000
 LONGEST_IN_VAIN_MS = 60_000
-TOLD_ACTIONS = 3
+NAMED_ACTIONS_MAX = 3
 """The maximum number of actions named in the notice."""
 
 
@@ -43,7 +43,7 @@ class Repetition:
         self.until = Milliseconds(0)
         """The end of the backoff, or 0 if there is none."""
 
-    def happened(self) -> None:
+    def on_external_event(self) -> None:
         """Reset the backoff after an event that the last transition did not cause."""
         self._quiet = False
         self.until = Milliseconds(0)
@@ -68,7 +68,7 @@ class Repetition:
         """Record why an action failed, for the status notice."""
         self._why[_name(action)] = why
 
-    def over(self, *, in_vain: bool) -> None:
+    def on_transition_end(self, *, in_vain: bool) -> None:
         """Set the backoff when a transition ends. `in_vain` means that an action failed and none succeeded."""
         beyond = self._times - (FREE_IN_VAIN if in_vain else FREE)
         longest = LONGEST_IN_VAIN_MS if in_vain else LONGEST_PAUSE_MS
@@ -82,7 +82,7 @@ class Repetition:
             return ""
         named = sorted(self._last, key=lambda name: (name not in self._why, name))
         parts = [
-            f"{name} ({self._why.get(name, 'succeeded but was scheduled again')})" for name in named[:TOLD_ACTIONS]
+            f"{name} ({self._why.get(name, 'succeeded but was scheduled again')})" for name in named[:NAMED_ACTIONS_MAX]
         ]
         if more := len(named) - len(parts):
             parts.append(f"{more} more")

@@ -11,45 +11,45 @@ from collections.abc import Callable
 from crmd.peer_messages import NO_FENCING, FencingHere
 
 
-class Resets:
+class ClusterFencingStatus:
     """The latest fencer status of each member during one DC term."""
 
     def __init__(self, last_seen: Callable[[str], int]) -> None:
         """Create the tracker. `last_seen` returns a node's generation in its last view, or 0 if it was never seen."""
         self.last_seen = last_seen
-        self._told: dict[str, FencingHere] = {}
+        self._reported: dict[str, FencingHere] = {}
 
-    def told(self, member: str, fencing: FencingHere | None) -> tuple[str, ...]:
+    def update(self, member: str, fencing: FencingHere | None) -> tuple[str, ...]:
         """Store a member's fencer status, and return the nodes whose latest incarnation is newly reported as fenced.
 
         `fencing` is None for a member that runs an earlier release.
         """
-        before = self._told.pop(member, NO_FENCING)
+        before = self._reported.pop(member, NO_FENCING)
         if fencing is None:
             return ()
-        self._told[member] = fencing
+        self._reported[member] = fencing
         return tuple(
             name for name, life in fencing.ended if (name, life) not in before.ended and self.last_seen(name) == life
         )
 
     def forget(self, member: str) -> None:
         """Discard the fencer status of a member whose controller is gone."""
-        self._told.pop(member, None)
+        self._reported.pop(member, None)
 
     def under_way(self, target: str) -> bool:
         """Return whether any member has a queued, delayed or running fencing operation against `target`."""
-        return any(target in fencing.resets for fencing in self._told.values())
+        return any(target in fencing.resets for fencing in self._reported.values())
 
     def ended(self, target: str) -> frozenset[tuple[str, int]]:
         """Return the successful fencings of `target`, as pairs of the reporting member and the fenced generation."""
-        told = self._told.items()
+        told = self._reported.items()
         return frozenset((member, life) for member, each in told for name, life in each.ended if name == target)
 
     def by_another(self, target: str, me: str) -> str:
         """Return a member other than `me` that is fencing `target`, or an empty string."""
-        return next((name for name, fencing in self._told.items() if name != me and target in fencing.resets), "")
+        return next((name for name, fencing in self._reported.items() if name != me and target in fencing.resets), "")
 
-    def over(self) -> tuple[str, ...]:
+    def fenced_nodes(self) -> tuple[str, ...]:
         """Return the nodes whose latest incarnation was fenced or manually confirmed as down."""
-        ended = (each for fencing in self._told.values() for each in fencing.ended)
+        ended = (each for fencing in self._reported.values() for each in fencing.ended)
         return tuple(dict.fromkeys(name for name, life in ended if self.last_seen(name) == life))

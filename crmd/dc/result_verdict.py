@@ -68,7 +68,7 @@ def judge(result: Finished, transition: Transition | None, uuid: str, offsets: F
     return Judgement(action.id, "failed", failure_value(result, offsets))
 
 
-def in_words(result: Finished) -> str:
+def describe_result(result: Finished) -> str:
     """Describe an operation result for the log, such as `returned 6 (not configured): the reason`."""
     if result.status is not DONE:
         ended = f"ended with status '{result.status.name.lower().replace('_', ' ')}'"
@@ -77,7 +77,7 @@ def in_words(result: Finished) -> str:
     return f"{ended}: {result.exit_reason}" if result.exit_reason else ended
 
 
-def is_unanswered_probe(result: Finished) -> bool:
+def is_inconclusive_probe(result: Finished) -> bool:
     """Return whether a probe was inconclusive. The scheduler then treats the resource as active and failed."""
     return (
         is_probe(result.operation)

@@ -18,33 +18,33 @@ from crmd.peer_messages import Recorded, ResultKey, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.result_places import (
-    call_place,
+    history_slot,
     is_superseded,
     newest_calls,
+    recordable_results,
     single_results,
     unknown_resources,
-    with_a_place,
 )
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 from lrmd.messages import Finished, ResourceTable
 
-ARRIVED_TIMER = Timer(Whose.DC, "arrived")
+ARRIVED_TIMER = Timer(TimerOwner.DC, "arrived")
 
 RESULTS_PER_TURN = 24
 """The maximum number of result messages processed per event loop iteration."""
 
 
-class Judges(Protocol):
+class ResultHandler(Protocol):
     """The part of `Execution` that classifies operation results and acts on them."""
 
     def judge(self, node: str, result: Finished) -> Judgement:
         """Classify a result against the transition that requested it."""
 
-    def landed(self, node: str, result: Finished) -> None:
+    def result_recorded(self, node: str, result: Finished) -> None:
         """Stop waiting for an operation whose result is now in the CIB."""
 
-    def heed(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
+    def apply_result(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
         """Apply a recorded result to its transition."""
 
     def remote_lost(self, node: str, now: Milliseconds) -> None:
@@ -54,7 +54,7 @@ class Judges(Protocol):
 class ResultIntake:
     """Queues the operation results from all nodes and writes them to the CIB."""
 
-    def __init__(self, outbox: DcOutbox, cib: CibView, routes: Routes, judges: Judges) -> None:
+    def __init__(self, outbox: DcOutbox, cib: CibView, routes: Routes, judges: ResultHandler) -> None:
         self._routes = routes
         self._outbox = outbox
         self._cib = cib
@@ -68,7 +68,7 @@ class ResultIntake:
         """Whether any received results are waiting to be processed."""
         return bool(self._arrived)
 
-    def came(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
+    def receive(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
         """Queue a node's results. Results that arrive in the same event loop iteration become one CIB change."""
         if not self._arrived:
             self._outbox.timer(ARRIVED_TIMER, now)
@@ -78,21 +78,21 @@ class ResultIntake:
         """Discard a remote or bundle node's queued results. The node either reports them again or is down."""
         self._arrived = [each for each in self._arrived if each[0] != node]
 
-    def turn_over(self, now: Milliseconds) -> None:
+    def process_batch(self, now: Milliseconds) -> None:
         """Process the next batch of queued results."""
         arrived, self._arrived = self._arrived[:RESULTS_PER_TURN], self._arrived[RESULTS_PER_TURN:]
         for node, results in arrived:
-            self._take_in(node, results, now)
+            self._process(node, results, now)
         if self._arrived:
             self._outbox.timer(ARRIVED_TIMER, now)
 
-    def _take_in(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
+    def _process(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
         """Write a node's new results and fail counts, and acknowledge duplicates."""
         fresh = self._fresh(node, results)
         if old := tuple(result for result in results if result not in fresh):
-            self._say_recorded(node, old)
+            self._acknowledge(node, old)
             for result in old:
-                self._judges.landed(node, result)
+                self._judges.result_recorded(node, result)
         for remote in self._routes.disconnected_by(node, fresh):
             self._judges.remote_lost(remote, now)
         if fresh:
@@ -118,7 +118,7 @@ class ResultIntake:
         past = tuple(
             result
             for result in fresh
-            if result.call_id < newest.get(call_place(result), 0) or result.operation.resource in unknown
+            if result.call_id < newest.get(history_slot(result), 0) or result.operation.resource in unknown
         )
         if fresh:
             # The table is about to replace the recorded history.
@@ -127,10 +127,10 @@ class ResultIntake:
             )
             self._write(node, fresh, past, known_by)
         if known := tuple(result for result in results if result not in fresh):
-            self._say_recorded(node, known)
+            self._acknowledge(node, known)
 
-    def _say_recorded(self, node: str, results: tuple[Finished, ...]) -> None:
-        self._routes.say(node, Recorded(tuple(result_key(result) for result in results)))
+    def _acknowledge(self, node: str, results: tuple[Finished, ...]) -> None:
+        self._routes.send(node, Recorded(tuple(result_key(result) for result in results)))
 
     def write(self, node: str, results: tuple[Finished, ...]) -> None:
         """Write operation results and their fail count updates to the CIB."""
@@ -141,14 +141,14 @@ class ResultIntake:
     ) -> None:
         """Write results to the CIB, without history entries for those in `past`.
 
-        See `with_a_place` for `has_single`.
+        See `recordable_results` for `has_single`.
         """
         requests = []
         past += tuple(result for result in results if result.outdated)
         self._past.update((node, result_key(result)) for result in past)
         judged = tuple((result, self._judges.judge(node, result)) for result in results)
         candidates = tuple(result for result in results if result not in past)
-        placed = with_a_place(candidates, has_single)
+        placed = recordable_results(candidates, has_single)
         for result, judgement in judged:
             if result in placed:
                 requests += self._cib.record_result(node, result)
@@ -168,7 +168,7 @@ class ResultIntake:
         """Acknowledge results that have been written to the CIB, and apply them to their transitions."""
         if not ok:
             return
-        self._say_recorded(purpose.node, tuple(result for result, _ in purpose.judged))
+        self._acknowledge(purpose.node, tuple(result for result, _ in purpose.judged))
         for result, judgement in purpose.judged:
-            self._judges.landed(purpose.node, result)
-            self._judges.heed(purpose.node, result, judgement, now)
+            self._judges.result_recorded(purpose.node, result)
+            self._judges.apply_result(purpose.node, result, judgement, now)

@@ -27,7 +27,7 @@ from crmd.messages import (
 from crmd.peer_messages import ForgetOrder, Forward, ForwardAnswer, OrderDone, Term
 from crmd.recorded import remote_states, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.clearing import configured_names, forget_resource, names_within
+from crmd.recorded.clearing import configured_names, delete_resource_state, names_within
 from crmd.recorded.live_migrations import may_arrive
 from crmd.recorded.result_places import may_run, runs
 from ipc.units import Milliseconds
@@ -55,7 +55,7 @@ class _Cleanup:
 
 
 @dataclass(slots=True)
-class _Gone:
+class _CleanupExceptions:
     """The resources that a cleanup's reply mentions separately, because they are deleted or were skipped."""
 
     names: dict[str, None] = field(default_factory=dict)
@@ -81,10 +81,10 @@ class DcClients:
         self._queue: list[tuple[str, Forward]] = []
         self._waiting: dict[tuple[str, int], None] = {}
         self._cleanups: dict[str, _Cleanup] = {}
-        self._gone: dict[tuple[str, int], _Gone] = {}
+        self._gone: dict[tuple[str, int], _CleanupExceptions] = {}
         self._last = 0
 
-    def asked(self, origin: str, message: Forward) -> None:
+    def submit(self, origin: str, message: Forward) -> None:
         """Queue a request from a client on node `origin`. It is served once all members have joined."""
         self._queue.append((origin, message))
 
@@ -110,7 +110,7 @@ class DcClients:
             case ConfirmFenced():
                 self._fence(origin, message, request.target, "off", 0, confirmed=True)
             case ChangeFiles():
-                self.files.asked(origin, message, request, now)
+                self.files.submit(origin, message, request, now)
             case UpdateAttribute():
                 self.dampening.changed(origin, message.number, request, now)
             case _:
@@ -131,7 +131,7 @@ class DcClients:
         self._outbox.put(FenceForTool(origin, message.number, target, action, timeout_ms, confirmed, message.asker))
 
     def _answer(self, origin: str, number: int, reply: Done | Failed | ClusterState) -> None:
-        self._outbox.say(origin, ForwardAnswer(number, reply))
+        self._outbox.send(origin, ForwardAnswer(number, reply))
 
     @property
     def waiting(self) -> bool:
@@ -150,7 +150,7 @@ class DcClients:
         """Record the result of a fencing that a client requested, and reply to the client."""
         if done.ok:
             self._execution.fencings.known_down(done.target, done.action, done.life, now)
-        self._answer(origin, number, told_of_fencing(done))
+        self._answer(origin, number, fencing_reply(done))
 
     # cleaning up
 
@@ -165,7 +165,7 @@ class DcClients:
         configured = configured_names(self._cib)
         remotes = [each.name for each in recorded_states(self._cib.document)]
         for node in remotes:
-            if request.resource in ("", node) and (requests := remote_states.back(self._cib, node)):
+            if request.resource in ("", node) and (requests := remote_states.clear_absence(self._cib, node)):
                 self._outbox.write(Upkeep("allow another connection attempt to a remote node"), requests)
                 self._execution.abort(f"retrying the connection to {node}", now)
         for node in (*self._cib.node_rows(), *remotes):
@@ -173,21 +173,25 @@ class DcClients:
                 continue
             for resource in self._resources_on(node, request, configured):
                 if base_name(resource) not in configured:
-                    gone = self._gone.setdefault((origin, number), _Gone())
+                    gone = self._gone.setdefault((origin, number), _CleanupExceptions())
                     is_active = runs(self._cib.history(node, resource)) or resource in self._erased(node)
                     if is_active and (not request.resource or self._stops_removed(node)):
                         gone.kept.append(f"{resource} on {node}")
                         continue
                     self._note_gone(gone, node, resource)
                 elif self._is_awaited(node, resource):
-                    self._gone.setdefault((origin, number), _Gone()).awaited.append(f"{resource} on {node}")
+                    self._gone.setdefault((origin, number), _CleanupExceptions()).awaited.append(
+                        f"{resource} on {node}"
+                    )
                     continue
                 found += 1
-                self._forget(_Cleanup(origin, number, node, resource, request, base_name(resource) not in configured))
+                self._start_cleanup(
+                    _Cleanup(origin, number, node, resource, request, base_name(resource) not in configured)
+                )
         if not found:
             text = f"nothing to clean up for {request.resource or 'any resource'}"
-            gone = self._gone.pop((origin, number), _Gone())
-            self._answer(origin, number, Done(request.id, text + _told_of_kept(gone)))
+            gone = self._gone.pop((origin, number), _CleanupExceptions())
+            self._answer(origin, number, Done(request.id, text + _describe_skipped(gone)))
 
     def _erased(self, node: str) -> frozenset[str]:
         return erased_resources(self._cib.document, self._cib.id_of(node))
@@ -199,7 +203,7 @@ class DcClients:
         deletion.
         """
         options = self._cib.options()
-        is_here = self._join.find(node) is not None or self._execution.routes.takes_orders(node)
+        is_here = self._join.find(node) is not None or self._execution.routes.accepts_requests(node)
         return options.stop_removed_resources and not options.maintenance_mode and is_here
 
     def _is_awaited(self, node: str, resource: str) -> bool:
@@ -214,7 +218,7 @@ class DcClients:
             for each in self._execution.under_way()
         )
 
-    def _note_gone(self, gone: _Gone, node: str, resource: str) -> None:
+    def _note_gone(self, gone: _CleanupExceptions, node: str, resource: str) -> None:
         gone.names[resource] = None
         if may_run(self._cib.history(node, resource)) or resource in self._erased(node):
             gone.may_run.append(f"{resource} on {node}")
@@ -238,19 +242,19 @@ class DcClients:
         """Return the name and those of all resources inside it, or None if an empty name selects all resources."""
         return {base_name(resource), *names_within(self._cib, base_name(resource))} if resource else None
 
-    def _forget(self, cleanup: _Cleanup) -> None:
+    def _start_cleanup(self, cleanup: _Cleanup) -> None:
         self._last += 1
         key = f"{CLEANUP}{self._term.view}.{self._term.round}.{self._last}"
         self._cleanups[key] = cleanup
-        if self._execution.routes.takes_orders(cleanup.node):
+        if self._execution.routes.accepts_requests(cleanup.node):
             stamp = OrderStamp(self._term.view, self._term.round, self._term.dc, self._execution.number)
-            self._execution.routes.say(
+            self._execution.routes.send(
                 cleanup.node, ForgetOrder(stamp, key, cleanup.resource, for_good=cleanup.for_good)
             )
         else:
             self._write(key, cleanup)
 
-    def order_done(self, done: OrderDone) -> bool:
+    def on_action_reply(self, done: OrderDone) -> bool:
         """Update the CIB after an executor has cleaned up a resource.
 
         Return False if the reply is not for a cleanup.
@@ -265,7 +269,7 @@ class DcClients:
         request = cleanup.request
         requests = self._cib.clear_failures(cleanup.node, cleanup.resource, request.operation, request.interval_ms)
         if cleanup.for_good:
-            requests += forget_resource(self._cib, cleanup.node, cleanup.resource)
+            requests += delete_resource_state(self._cib, cleanup.node, cleanup.resource)
         else:
             requests += self._cib.erase_for_probe(cleanup.node, cleanup.resource)
         if not (request.refresh and request.node):
@@ -286,7 +290,7 @@ class DcClients:
             )
 
 
-def told_of_fencing(done: FencingDone) -> Done | Failed:
+def fencing_reply(done: FencingDone) -> Done | Failed:
     """Return the reply to a client's fencing request."""
     if done.ok:
         return Done(0, f"{done.target} was fenced ({done.action}) by {done.device}")
@@ -302,7 +306,7 @@ def _is_selected_failure(entry: HistoryEntryView, request: CleanupResource) -> b
     )
 
 
-def _told_of_kept(gone: _Gone) -> str:
+def _describe_skipped(gone: _CleanupExceptions) -> str:
     told = {
         "no longer configured, and will be stopped as soon as possible": gone.kept,
         "skipped because a live migration may be in progress": gone.awaited,
@@ -310,15 +314,15 @@ def _told_of_kept(gone: _Gone) -> str:
     return "".join(f"; {words}: {', '.join(names)}" for words, names in told.items() if names)
 
 
-def _outcome(resource: str, gone: _Gone | None) -> str:
+def _outcome(resource: str, gone: _CleanupExceptions | None) -> str:
     """Return the message that reports a finished cleanup."""
     if gone is None or not gone.names:
         text = f"{resource or 'everything'} was cleaned up; it will be probed again"
-        return text if gone is None else text + _told_of_kept(gone)
+        return text if gone is None else text + _describe_skipped(gone)
     names = ", ".join(gone.names)
     text = f"cleared the state of {names}, which {'is' if len(gone.names) == 1 else 'are'} no longer configured"
     if not resource:
         text = f"everything was cleaned up and will be probed again; {text}"
     if gone.may_run:
         text += f"; these resources may still be running and must be stopped by hand: {', '.join(gone.may_run)}"
-    return text + _told_of_kept(gone)
+    return text + _describe_skipped(gone)

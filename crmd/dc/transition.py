@@ -16,12 +16,12 @@ from cib.values.scalars import INFINITY
 from crmd.dc.in_flight_load import Load
 from crmd.outbox import Outbox
 from crmd.recorded.orders import RSC_OP, action_timeout_ms, concerned_nodes, jobs_max, migration_nodes, waits_for_result
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.digits import is_signed_number
 from ipc.units import Milliseconds
 from pengine.graph import PSEUDO_EVENT, Action, Busy, Graph, Synapse
 
-ACTION_TIMER = Timer(Whose.DC, "action")
+ACTION_TIMER = Timer(TimerOwner.DC, "action")
 """The timeout for an action's result, keyed by transition number and action ID."""
 
 
@@ -74,8 +74,8 @@ class Transition:
         self.graph = graph
         self.aborted = ""
         self.over = False
-        self.parted: frozenset[Busy] | None = None
-        """The resources with unfinished actions when the transition was detached by `part`, or None."""
+        self.detached: frozenset[Busy] | None = None
+        """The resources with unfinished actions when the transition was detached by `detach`, or None."""
         self.newest = Milliseconds(0)
         """The start time of the most recent action that requires a result."""
         self._uuid = uuid
@@ -148,7 +148,7 @@ class Transition:
         """The resources that other transitions must not touch while this one is aborted or detached."""
         if self.aborted:
             return self.busy or frozenset()
-        return self.parted or frozenset()
+        return self.detached or frozenset()
 
     @property
     def in_vain(self) -> bool:
@@ -174,7 +174,7 @@ class Transition:
         self._begun = True
         self._advance(now)
 
-    def go_on(self, now: Milliseconds) -> None:
+    def resume(self, now: Milliseconds) -> None:
         """Start actions that a concurrency limit held back, after another transition has freed capacity."""
         if self._begun:
             self._advance(now)
@@ -182,14 +182,14 @@ class Transition:
     def confirm(self, identity: int, now: Milliseconds) -> None:
         """Mark an action in flight as successful and start its dependents. Other actions are ignored."""
         if self._progress.get(identity) is Progress.IN_FLIGHT:
-            self._land(identity)
+            self._remove_in_flight(identity)
             self._settle(identity)
             self._advance(now)
 
     def fail(self, identity: int, now: Milliseconds) -> None:
         """Mark an action in flight as failed, which blocks its dependents."""
         if self._progress.get(identity) is Progress.IN_FLIGHT:
-            self._land(identity)
+            self._remove_in_flight(identity)
             self._progress[identity] = Progress.FAILED
             self._advance(now)
 
@@ -206,17 +206,17 @@ class Transition:
             self._ready.clear()
         self._advance(now)
 
-    def part(self) -> bool:
+    def detach(self) -> bool:
         """Detach the transition, so that it continues while other resources are scheduled, and return whether that
         worked.
 
         It must be running, and all its unfinished actions must be resource operations.
         """
         if self._begun and not self.aborted:
-            self.parted = self.busy
-        return self.parted is not None and not self.aborted
+            self.detached = self.busy
+        return self.detached is not None and not self.aborted
 
-    def _land(self, identity: int) -> None:
+    def _remove_in_flight(self, identity: int) -> None:
         del self._in_flight[identity]
         action = self._actions[identity]
         self._load.add(_executor(action), migration_nodes(action), -1)

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from crmd.dc.outbox import DcOutbox
 from crmd.recorded.orders import interval_ms
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 from pengine.graph import Action, Graph
 
-WITHHELD_TIMER = Timer(Whose.DC, "withheld")
+WITHHELD_TIMER = Timer(TimerOwner.DC, "withheld")
 FIRST_DELAY_MS = 5000
 MAX_DELAY_MS = 60_000
 

@@ -12,11 +12,11 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 
 from crmd.incidents.facts import (
-    Came,
-    Drilled,
+    DrillChanged,
     Fact,
     Fenced,
     FencingBegan,
+    NodeJoined,
     NodeLost,
     OperationEnded,
     OutOfView,
@@ -46,7 +46,7 @@ class UnfinishedIncidents(Struct):
     incidents: list[Incident] = []
 
 
-class Chronicle:
+class IncidentBuilder:
     """Builds incidents and outages from observations. A service has at most one open outage."""
 
     def __init__(self, node: str, kept: UnfinishedIncidents, alive_at: int) -> None:
@@ -62,12 +62,14 @@ class Chronicle:
         self._parts: dict[str, tuple[str, ServicePart]] = {}
         """The service name and the service part of each primitive."""
         self._places: dict[str, set[str]] = {}
-        self._away = {each.service: (one, each) for one in self.open for each in one.outages if not each.back_at}
+        self._open_outages = {
+            each.service: (one, each) for one in self.open for each in one.outages if not each.back_at
+        }
         self._stopped: dict[str, Outage] = {}
         """The services that were recently stopped on request."""
         self._unwatched: dict[str, int] = {}
         """When the state of each previously available service became unknown."""
-        self._doubted: dict[str, int] = {}
+        self._suspect_since: dict[str, int] = {}
         """When each service ceased to be reported as available, although no result shows that it stopped."""
         self._unconfirmed: dict[str, set[str]] = {}
         """The last nodes of the services whose outage no operation or node loss has confirmed."""
@@ -87,11 +89,11 @@ class Chronicle:
         """The time of the first change since the previous report."""
         for incident in self.open:
             incident.is_whole, incident.is_resting = False, True
-        if served := [name for name in kept.served if name not in self._away]:
+        if served := [name for name in kept.served if name not in self._open_outages]:
             unseen = self._incidents.begin(alive_at, Occurrence(Code.SOFTWARE_STOPPED, node))
             unseen.is_whole, unseen.is_resting = False, True
             for name in served:
-                self._goes(unseen, Outage(name, alive_at))
+                self._open_outage(unseen, Outage(name, alive_at))
 
     @property
     def open(self) -> list[Incident]:
@@ -111,11 +113,11 @@ class Chronicle:
     @property
     def unfinished(self) -> UnfinishedIncidents:
         """The state to save for the node's next controller."""
-        assumed = self._unwatched | self._doubted
+        assumed = self._unwatched | self._suspect_since
         served = [name for name, each in self._services.items() if each.is_served or name in assumed]
         return UnfinishedIncidents(self._since, served, self.open)
 
-    def take(
+    def update(
         self,
         facts: Iterable[Fact],
         services: Sequence[Service],
@@ -130,23 +132,27 @@ class Chronicle:
         self._learn(each for each in services if each.name not in self._services or not self._services[each.name].parts)
         for fact in sorted(facts, key=lambda fact: fact.at):
             self._fact(fact)
-        for name in self._away.keys() - {each.name for each in services}:
+        for name in self._open_outages.keys() - {each.name for each in services}:
             self._switched_off(name, at)
         self._unmissed &= {node for each in services for part in each.parts for node in part.nodes}
         for service in services:
-            if not (service.name in self._away and self._away[service.name][1].lost_with in self._unmissed):
+            if not (
+                service.name in self._open_outages and self._open_outages[service.name][1].lost_with in self._unmissed
+            ):
                 self._compare(service, at)
         self._services, self._parts = {}, {}
         self._learn(services)
-        self._doubted = {name: since for name, since in self._doubted.items() if name in self._services}
+        self._suspect_since = {name: since for name, since in self._suspect_since.items() if name in self._services}
         self._places = {
-            part.name: set(part.nodes or (self._places.get(part.name, ()) if each.name in self._doubted else ()))
+            part.name: set(part.nodes or (self._places.get(part.name, ()) if each.name in self._suspect_since else ()))
             - self._unmissed
             for each in services
             if each.state != "unknown"
             for part in each.parts
         }
-        self._added = {name for name in self._added if name in self._parts and self._parts[name][0] in self._doubted}
+        self._added = {
+            name for name in self._added if name in self._parts and self._parts[name][0] in self._suspect_since
+        }
         self._last_nodes = {
             name: min(part.nodes, default=self._last_nodes.get(name, "")) for name, (_, part) in self._parts.items()
         }
@@ -158,15 +164,15 @@ class Chronicle:
         self._stopped = {name: each for name, each in self._stopped.items() if at - each.well_at < RESTART_MS}
         for incident in self.open:
             incident.is_whole = incident.is_whole and quorate
-        return self._come_to_rest()
+        return self._close_finished()
 
     def traced(self, causes: Sequence[Cause | None]) -> list[Incident]:
         """Record the cause of each interruption in `untraced`, and return the incidents that ended."""
         untraced, self._incidents.untraced = self._incidents.untraced, []
         for (_, incident), cause in zip(untraced, causes, strict=True):
             target = self._incidents.resolve(incident, self._losses.with_drill(cause) if cause is not None else None)
-            self._away |= {each.service: (target, each) for each in incident.outages if not each.back_at}
-        return self._come_to_rest()
+            self._open_outages |= {each.service: (target, each) for each in incident.outages if not each.back_at}
+        return self._close_finished()
 
     def _learn(self, services: Iterable[Service]) -> None:
         for service in services:
@@ -181,13 +187,13 @@ class Chronicle:
 
     def _fact(self, fact: Fact) -> None:
         match fact:
-            case Drilled():
+            case DrillChanged():
                 self._losses.drill_changed(fact.mark)
-            case Came():
-                self._losses.came(fact.node)
+            case NodeJoined():
+                self._losses.joined(fact.node)
                 self._unmissed.discard(fact.node)
             case PeersRan():
-                for name, (incident, _) in list(self._away.items()):
+                for name, (incident, _) in list(self._open_outages.items()):
                     if incident.code == Code.SOFTWARE_STOPPED and fact.at <= incident.began:
                         self._withdraw(name)
             case NodeLost() if not self._is_aftermath(fact):
@@ -215,7 +221,7 @@ class Chronicle:
             if node in self._losses.loss_expected:
                 self._unmissed.add(node)
             self._node_gone(incident, node, fact.at - FENCING_MS, fact.inside)
-            for _, outage in self._away.values():
+            for _, outage in self._open_outages.values():
                 if outage.lost_with == node:
                     outage.down_at = outage.down_at or fact.at
 
@@ -225,10 +231,10 @@ class Chronicle:
             places.difference_update((node, *inside))
         for name in served:
             if not self._is_served(name):
-                self._goes(incident, Outage(name, heard_at - _interval_ms(self._services[name]), lost_with=node))
+                self._open_outage(incident, Outage(name, heard_at - _interval_ms(self._services[name]), lost_with=node))
         for name in [name for name, nodes in self._unconfirmed.items() if node in nodes]:
             del self._unconfirmed[name]
-            self._away[name][1].lost_with = node
+            self._open_outages[name][1].lost_with = node
 
     def _operation(self, fact: OperationEnded) -> None:
         found = self._parts.get(fact.part) or self._parts.get(fact.resource)
@@ -244,29 +250,29 @@ class Chronicle:
     def _done(self, fact: OperationEnded, name: str, part: ServicePart) -> None:
         places = self._places.setdefault(part.name, set())
         is_start = fact.task == ("promote" if part.promoted else "start")
-        is_unreported = name in self._doubted and not part.nodes
+        is_unreported = name in self._suspect_since and not part.nodes
         if is_start and places and (part.single or is_unreported) and self._is_served(name):
-            self._goes_unobserved(name, part, self._changed_at, fact.at)
+            self._open_unobserved_outage(name, part, self._changed_at, fact.at)
             for each in self._services[name].parts:  # the other parts may have stopped unobserved too
                 self._places.get(each.name, set()).clear()
         elif is_start and part.single and name in self._unwatched:
-            self._goes_unobserved(name, part, self._unwatched[name], fact.at)
+            self._open_unobserved_outage(name, part, self._unwatched[name], fact.at)
         was_served = self._is_served(name)
-        incident = self._away[name][0] if name in self._away else None
+        incident = self._open_outages[name][0] if name in self._open_outages else None
         if (fault := _fault(fact, part, places)) is not None:
             incident = self._failed(fact, name, fault)
         _update_places(fact, part, places)
         self._added.discard(part.name)
         if was_served and not self._is_served(name):
             incident = incident or self._stopping(fact, name)
-            self._goes(incident, Outage(name, fact.began - fact.interval_ms))
+            self._open_outage(incident, Outage(name, fact.began - fact.interval_ms))
         elif fact.has_failed and incident is not None and not self._is_served(name):  # The service failed to start.
-            self._goes(incident, self._stopped.pop(name, Outage(name, fact.began, fact.at)))
+            self._open_outage(incident, self._stopped.pop(name, Outage(name, fact.began, fact.at)))
         is_other_replica = part.promoted and not is_start and fact.node not in self._unconfirmed.get(name, ())
         if fault is not None or not (fact.task == "probe" or is_other_replica):
             self._unconfirmed.pop(name, None)
-        if name in self._away and not self._is_served(name):
-            outage = self._away[name][1]
+        if name in self._open_outages and not self._is_served(name):
+            outage = self._open_outages[name][1]
             is_down = fact.task in ("stop", "demote", "monitor") and fact.status != OperationStatus.PENDING
             if fact.has_failed and fact.task == "stop":  # It may keep running until its node is fenced.
                 outage.lost_with = fact.node
@@ -274,7 +280,7 @@ class Chronicle:
                 outage.down_at = outage.down_at or fact.at
         elif not was_served and self._is_served(name) and fact.task != "probe":  # a probe does not show since when
             nodes = {node for each in self._services[name].parts for node in self._places.get(each.name, ())}
-            self._is_back(name, fact.began, fact.at, tuple(sorted(nodes)))
+            self._close_outage(name, fact.began, fact.at, tuple(sorted(nodes)))
         if incident is not None and fact.status != OperationStatus.PENDING:
             incident.key = incident.key or fact.key
             self._incidents.touch(incident, fact.at)
@@ -283,13 +289,13 @@ class Chronicle:
         """Add a fault to the incident of the service's outage, of its last failure there, or of its node's loss."""
         node = fact.guest or fact.node
         place = name, "" if fault.code == Code.MULTIPLY_ACTIVE else node
-        incident = self._away[name][0] if name in self._away else self._incidents.of_failure.get(place)
+        incident = self._open_outages[name][0] if name in self._open_outages else self._incidents.of_failure.get(place)
         if incident is None and fact.node in self._losses.absent:
             incident = self._incidents.of_node.get(fact.node)
         is_symptom = incident is None and fault.code == Code.NOT_RUNNING
         incident = self._incidents.of_failure[place] = self._incidents.add(incident, fact.at, fault)
         if is_symptom:  # the resource may have ended with its guest node
-            since = self._doubted.setdefault(name, self._changed_at)
+            since = self._suspect_since.setdefault(name, self._changed_at)
             self._incidents.untraced.append((Interruption(fact.resource, fact.node, since, fact.at), incident))
         if name not in incident.services:
             incident.services.append(name)
@@ -309,7 +315,7 @@ class Chronicle:
             self._switched_off(name, at)
         elif service.state == "unknown":
             if self._is_served(name):
-                self._unwatched[name] = self._doubted.pop(name, self._changed_at)
+                self._unwatched[name] = self._suspect_since.pop(name, self._changed_at)
             return
         elif service.is_served:
             self._found_served(service, at)
@@ -317,21 +323,21 @@ class Chronicle:
             self._found_unserved(service, at)
             return
         self._unwatched.pop(name, None)
-        self._doubted.pop(name, None)
+        self._suspect_since.pop(name, None)
 
     def _found_unserved(self, service: Service, at: int) -> None:
         name = service.name
-        if name not in self._away and (self._is_served(name) or name in self._unwatched):
-            since = self._doubted.setdefault(name, self._unwatched.get(name, self._changed_at))
+        if name not in self._open_outages and (self._is_served(name) or name in self._unwatched):
+            since = self._suspect_since.setdefault(name, self._unwatched.get(name, self._changed_at))
             nodes = {node for part in service.parts for node in self._places.get(part.name, ())}
             is_stuck = self._is_idle and service.state != "changing"
             self._added |= {part.name for part in service.parts if part.name not in self._parts}
             missing = [part for part in service.parts if not part.nodes and (is_stuck or part.name not in self._added)]
             if missing and (service.is_found_down or service.awaited or is_stuck or name in self._unwatched):
-                self._goes_unobserved(name, missing[0], since, at)
+                self._open_unobserved_outage(name, missing[0], since, at)
                 self._unconfirmed[name] = nodes
-        if name in self._away and service.is_found_down:
-            outage = self._away[name][1]
+        if name in self._open_outages and service.is_found_down:
+            outage = self._open_outages[name][1]
             outage.down_at = outage.down_at or (0 if outage.lost_with else at)
             if self._is_idle and service.state != "changing":
                 self._unconfirmed.pop(name, None)
@@ -339,36 +345,36 @@ class Chronicle:
     def _found_served(self, service: Service, at: int) -> None:
         name, down_until = service.name, self._down_until.get(service.name, 0)
         if name in self._stopped:
-            self._is_back(name, max(down_until, self._stopped[name].down_at) or at, at, service.nodes)
-        if name in self._doubted:
+            self._close_outage(name, max(down_until, self._stopped[name].down_at) or at, at, service.nodes)
+        if name in self._suspect_since:
             for part in service.parts:
                 if (before := self._places.get(part.name)) and before.isdisjoint(part.nodes):  # it has moved
-                    self._goes_unobserved(name, part, self._changed_at, at)
-        if name not in self._away:
+                    self._open_unobserved_outage(name, part, self._changed_at, at)
+        if name not in self._open_outages:
             return
-        incident, outage = self._away[name]
+        incident, outage = self._open_outages[name]
         last_nodes = self._unconfirmed.get(name)
         if last_nodes is not None and (not last_nodes or last_nodes.intersection(service.nodes)):
             self._withdraw(name)
         # A service on a fenced node was certainly down. Other nodes may not know about this node's own pause.
         elif incident.is_whole or (outage.lost_with and outage.down_at) or outage.lost_with == self._node:
-            self._is_back(name, max(down_until, outage.down_at) or at, at, service.nodes)
+            self._close_outage(name, max(down_until, outage.down_at) or at, at, service.nodes)
         else:  # this node has not seen when the service returned, or whether it ever stopped; others have
             self._withdraw(name)
 
     def _switched_off(self, name: str, at: int) -> None:
-        if name not in self._away:
+        if name not in self._open_outages:
             return
-        incident, outage = self._away[name]
+        incident, outage = self._open_outages[name]
         if incident.is_planned or (incident.code in (Code.PENDING, Code.UNKNOWN) and len(incident.steps) == 1):
             self._withdraw(name)
             self._stopped[name] = outage
         elif incident.is_whole:
-            self._is_back(name, at, at, ())
+            self._close_outage(name, at, at, ())
         else:
             self._withdraw(name)
 
-    def _come_to_rest(self) -> list[Incident]:
+    def _close_finished(self) -> list[Incident]:
         if not self._is_idle or self._incidents.untraced:
             return []
         for incident in self.open:
@@ -391,37 +397,39 @@ class Chronicle:
 
     # outages
 
-    def _goes(self, incident: Incident, outage: Outage) -> None:
+    def _open_outage(self, incident: Incident, outage: Outage) -> None:
         name = outage.service
-        if name in self._away:
+        if name in self._open_outages:
             return
         self._unwatched.pop(name, None)
-        if name in self._doubted:
-            outage.well_at = min(outage.well_at, self._doubted.pop(name) - _interval_ms(self._services[name]))
+        if name in self._suspect_since:
+            outage.well_at = min(outage.well_at, self._suspect_since.pop(name) - _interval_ms(self._services[name]))
         incident.outages.append(outage)
-        self._away[name] = incident, outage
+        self._open_outages[name] = incident, outage
         if name not in incident.services:
             incident.services.append(name)
 
-    def _goes_unobserved(self, name: str, part: ServicePart, since: int, at: int) -> None:
+    def _open_unobserved_outage(self, name: str, part: ServicePart, since: int, at: int) -> None:
         """Open an outage for a part that stopped between two times without a recorded result."""
-        if name not in self._away:
-            since = self._doubted.get(name, since)
+        if name not in self._open_outages:
+            since = self._suspect_since.get(name, since)
             node = min(self._places.get(part.name, ()), default=self._last_nodes.get(part.name, ""))
             incident = self._incidents.begin_untraced(Interruption(part.name, node, since, at))
-            self._goes(incident, Outage(name, since - _interval_ms(self._services[name])))
+            self._open_outage(incident, Outage(name, since - _interval_ms(self._services[name])))
 
     def _withdraw(self, name: str) -> None:
-        incident, outage = self._away.pop(name)
+        incident, outage = self._open_outages.pop(name)
         incident.outages.remove(outage)
         self._unconfirmed.pop(name, None)
 
-    def _is_back(self, name: str, rising_at: int, at: int, nodes: tuple[str, ...]) -> None:
-        if (stopped := self._stopped.pop(name, None)) is not None and name not in self._away:
-            self._goes(self._incidents.begin(stopped.down_at or at, Occurrence(Code.RESTARTED, resource=name)), stopped)
+    def _close_outage(self, name: str, rising_at: int, at: int, nodes: tuple[str, ...]) -> None:
+        if (stopped := self._stopped.pop(name, None)) is not None and name not in self._open_outages:
+            self._open_outage(
+                self._incidents.begin(stopped.down_at or at, Occurrence(Code.RESTARTED, resource=name)), stopped
+            )
         self._unconfirmed.pop(name, None)
-        if name in self._away:
-            _, outage = self._away.pop(name)
+        if name in self._open_outages:
+            _, outage = self._open_outages.pop(name)
             outage.rising_at, outage.back_at, outage.nodes = rising_at, at, nodes
 
 

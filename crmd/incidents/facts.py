@@ -11,7 +11,7 @@ from cib.document import Document
 from cib.typed.status_view import node_states, remote_states
 from cib.values.attribute_names import base_name
 from crmd import drill_mark
-from crmd.alerts.remote_watch import RemoteNews, RemoteWatch
+from crmd.alerts.remote_watch import RemoteNodeChange, RemoteWatch
 from crmd.events import CibPatched, CibReplaced, Effect, Event, FencingRecorded, FromHeartbeat, Paused
 from crmd.incidents.records import SILENT
 from crmd.remote_messages import silence_ms
@@ -104,7 +104,7 @@ class FencingBegan(Struct, frozen=True):
     user: str = ""
 
 
-class Came(Struct, frozen=True):
+class NodeJoined(Struct, frozen=True):
     """A node joined or rejoined the cluster."""
 
     at: int
@@ -117,17 +117,17 @@ class PeersRan(Struct, frozen=True):
     at: int
 
 
-class Drilled(Struct, frozen=True):
+class DrillChanged(Struct, frozen=True):
     """A live drill started, or ended if `mark` is None."""
 
     at: int
     mark: drill_mark.DrillMark | None
 
 
-Fact = OperationEnded | NodeLost | OutOfView | FencingBegan | Fenced | Came | PeersRan | Drilled
+Fact = OperationEnded | NodeLost | OutOfView | FencingBegan | Fenced | NodeJoined | PeersRan | DrillChanged
 
 
-def of_result(result: Result) -> OperationEnded:
+def fact_from_result(result: Result) -> OperationEnded:
     """Convert an operation result that the scheduler process found in a CIB patch into an observation."""
     entry = result.entry
     latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
@@ -160,7 +160,7 @@ class FactCollector:
     def facts(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> Iterator[Fact]:
         """Yield the observations in an event and its effects. `now` is the time `at` on the monotonic clock."""
         if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
-            yield from self._of_view(event.message, document, at, now)
+            yield from self._from_view(event.message, document, at, now)
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, Welcome) and event.message.view:
             self._members = frozenset(event.message.view.names)
         elif isinstance(event, Paused):
@@ -173,23 +173,23 @@ class FactCollector:
             self._deadtime_ms = event.message.settings.deadtime_ms
         for effect in effects:
             if isinstance(effect, FencingRecorded):
-                yield from self._of_fencing(effect.record, document, at)
+                yield from self._from_fencing_record(effect.record, document, at)
             may_differ = isinstance(effect, CibReplaced) or (
                 isinstance(effect, CibPatched) and effect.patch.changes_configuration
             )
             if may_differ and (mark := drill_mark.read(document)) != self._drill:
                 self._drill = mark
-                yield Drilled(at, mark)
+                yield DrillChanged(at, mark)
 
-        for news in self._remotes.news(effects, document):
-            yield from self._of_remote(news, document, at)
+        for news in self._remotes.changes(effects, document):
+            yield from self._from_remote_change(news, document, at)
 
-    def _of_remote(self, news: RemoteNews, document: Document, at: int) -> Iterator[Fact]:
+    def _from_remote_change(self, news: RemoteNodeChange, document: Document, at: int) -> Iterator[Fact]:
         node = news.node
         if node in bundle_nodes(document):
             return  # The failure of its container or host is recorded instead.
         if news.what == "came":
-            yield Came(at, node)
+            yield NodeJoined(at, node)
         if news.what == "fenced" and node in fenceable_nodes(document):
             return  # The fencing record reports this loss.
         if news.what in ("lost", "fenced"):
@@ -197,7 +197,7 @@ class FactCollector:
             heard_at, is_guest = at - 2 * silence_ms(self._deadtime_ms), node not in fenceable_nodes(document)
             yield NodeLost(at, node, heard_at, news.why, _inside(document, node), is_guest, news.what == "fenced")
 
-    def _of_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
+    def _from_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
         before, self._members = self._members, frozenset(message.view.names)
         heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
         for node in message.lost:
@@ -206,9 +206,9 @@ class FactCollector:
             why = unheard(node, message.deaf) or ("it restarted" if node in self._members else "")
             yield NodeLost(at, node, heard_at, why, _inside(document, node))
         for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):
-            yield Came(at, node)
+            yield NodeJoined(at, node)
 
-    def _of_fencing(self, record: FenceRecord, document: Document, at: int) -> Iterator[Fact]:
+    def _from_fencing_record(self, record: FenceRecord, document: Document, at: int) -> Iterator[Fact]:
         if record.action == "on":
             return
         node, user = record.target, "" if record.why else record.client

@@ -54,7 +54,7 @@ class Drilled(Struct, frozen=True):
     """The node that the alert concerns."""
 
 
-def drilled_in(data: bytes) -> Drilled | None:
+def decode_drill_result(data: bytes) -> Drilled | None:
     """Decode a drill result. Return None for other data, such as a damaged file or an older release's reply."""
     try:
         return msgspec.json.decode(data, type=Drilled)
@@ -62,10 +62,10 @@ def drilled_in(data: bytes) -> Drilled | None:
         return None
 
 
-def drilled_in_answer(answer: bytes) -> Drilled | None:
+def decode_drill_reply(answer: bytes) -> Drilled | None:
     """Decode the compressed drill result in a member's reply, or return None."""
     with suppress(zlib.error):
-        return drilled_in(zlib.decompress(answer))
+        return decode_drill_result(zlib.decompress(answer))
     return None
 
 
@@ -74,14 +74,14 @@ def newest_drill(known: list[Drilled | None], now: int) -> Drilled | None:
     return max((each for each in known if each and each.at <= now + AHEAD_MAX_S), key=lambda it: it.at, default=None)
 
 
-def kept_drill(directory: Path) -> Drilled | None:
+def load_drill_result(directory: Path) -> Drilled | None:
     """Load this node's saved drill result, or return None."""
     with suppress(OSError):
-        return drilled_in((directory / FILE).read_bytes())
+        return decode_drill_result((directory / FILE).read_bytes())
     return None
 
 
-def keep_drill(directory: Path, drilled: Drilled) -> None:
+def save_drill_result(directory: Path, drilled: Drilled) -> None:
     """Save a drill result, or raise `OSError`."""
     make_directory(directory, 0o750)
     replace_file(directory / FILE, msgspec.json.encode(drilled), 0o640)

@@ -41,7 +41,7 @@ class NodeLosses:
             return cause
         return replace(cause, event=drill)
 
-    def came(self, node: str) -> None:
+    def joined(self, node: str) -> None:
         """Note that a node has joined."""
         if node == self._to_be_reset and node in self.absent:
             self._to_be_reset = ""

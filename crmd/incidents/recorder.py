@@ -12,8 +12,8 @@ from cib.document import Document
 from cib.patches.patch import Patch
 from cib.typed.status_view import node_states
 from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
-from crmd.incidents.chronicle import Chronicle
-from crmd.incidents.facts import Fact, FactCollector, PeersRan, of_result
+from crmd.incidents.chronicle import IncidentBuilder
+from crmd.incidents.facts import Fact, FactCollector, PeersRan, fact_from_result
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
 from pengine.wire import Look, Seen, Trace
@@ -40,7 +40,7 @@ class IncidentRecorder:
         self.seen: Seen | None = None
         """The last answer to a `Look`."""
 
-    def saw(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> bool:
+    def observe(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> bool:
         """Record an event and its effects, and return whether a `Look` is due. `now` is `at` on the monotonic clock."""
         before, self._document = len(self._facts), document
         self._facts += self._collector.facts(event, effects, document, at, now)
@@ -56,7 +56,7 @@ class IncidentRecorder:
             self._changed_at = self._changed_at or at
         return is_due
 
-    def look(self, at: int) -> Look | None:
+    def state_query(self, at: int) -> Look | None:
         """Return the query for the service states. Return None if there is no DC, because the CIB may be outdated."""
         self._has_open = True
         if self.state is None or not self.state.dc or self._document is None:
@@ -67,7 +67,7 @@ class IncidentRecorder:
         self._asked, self._changed_at = (self.state, at, self._changed_at or at, len(self._facts)), 0
         return Look(at // 1000)
 
-    def looked(self, chronicle: Chronicle, seen: Seen | None) -> list[Incident] | None:
+    def apply_states(self, chronicle: IncidentBuilder, seen: Seen | None) -> list[Incident] | None:
         """Apply the reported service states. Return the incidents that ended, or None if the report is unusable."""
         assert self._asked is not None
         state, at, changed_at, count = self._asked
@@ -75,14 +75,14 @@ class IncidentRecorder:
             self._changed_at = changed_at
             return None
         self.seen = seen
-        facts, self._facts = [*self._facts[:count], *map(of_result, seen.results)], self._facts[count:]
-        ended = chronicle.take(
+        facts, self._facts = [*self._facts[:count], *map(fact_from_result, seen.results)], self._facts[count:]
+        ended = chronicle.update(
             facts, seen.services, at, changed_at=changed_at, is_idle=state.idle, quorate=state.quorate
         )
         self._has_open = any(not each.is_resting for each in chronicle.open)
         return ended
 
-    def trace(self, chronicle: Chronicle) -> Trace | None:
+    def trace(self, chronicle: IncidentBuilder) -> Trace | None:
         """Return the next request for causes. Returns None if none is wanted, or if tracing could delay a failover."""
         if self.state is None or self.seen is None or not chronicle.untraced:
             return None

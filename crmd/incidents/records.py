@@ -137,7 +137,7 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
         return False  # The first observer missed that outage, or recorded an unrelated event at the same time.
     if one.key and one.key == other.key:
         return True
-    if any(not _tells_of(one, each, now) for each in other.outages if each.service in _proven(other)):
+    if any(not _covers(one, each, now) for each in other.outages if each.service in _proven(other)):
         return False
     overlaps = max(one.began, other.began) <= min(one.ended or now, other.ended or now) + _MARGIN_MS
     if overlaps and one.is_whole and not other.is_whole and other.seen_by[0] in one.nodes:
@@ -145,7 +145,7 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
     return overlaps and not {*one.services, *one.nodes}.isdisjoint({*other.services, *other.nodes})
 
 
-def _tells_of(one: Incident, outage: Outage, now: int) -> bool:
+def _covers(one: Incident, outage: Outage, now: int) -> bool:
     """Return whether the incident has an outage of the same service that overlaps the confirmed part of `outage`."""
     return any(
         each.service == outage.service

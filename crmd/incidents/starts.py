@@ -34,7 +34,7 @@ class Starts(Struct):
     since: int = 0
     operations: list[Timed] = []
 
-    def take(self, results: Iterable[Result]) -> bool:
+    def record(self, results: Iterable[Result]) -> bool:
         """Record the successful starts, promotions and stops among the results, and return whether there were any."""
         new = [
             Timed(base_name(entry.resource), entry.node, entry.operation, at_ms // 1000, entry.exec_ms)

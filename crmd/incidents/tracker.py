@@ -12,18 +12,18 @@ import msgspec
 from cib.document import Document
 from crmd.alerts.events import AlertEvent, service_event
 from crmd.events import Effect, Event
-from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
+from crmd.incidents.chronicle import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
 from crmd.incidents.starts import Starts
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.note import Note
 from pengine.causes.occurrence import Result
 from pengine.explain.service_values import Service
 from pengine.wire import Look, Seen, Trace
 
 PAUSE_S = PAUSE_MS / 1000
-RESTS = 10
+PAUSE_FACTOR = 10
 """While changes keep arriving, the pause between queries is this multiple of the last query's duration."""
 ALIVE_S = 60.0
 """The interval for recording that this node is running. It bounds the start of an outage if all nodes crash."""
@@ -49,12 +49,12 @@ class IncidentTracker:
         """
         self._node = node
         self._files = files
-        self._look = look
-        self._tell = tell
-        self._counted = CountedNotes(note)
+        self._query = look
+        self._send_alerts = tell
+        self._counted = RateLimitedLog(note)
         self._recorder = IncidentRecorder(node, deadtime_ms)
         self._changed = asyncio.Event()
-        self._told: dict[str, tuple[str, bool]] | None = None
+        self._reported: dict[str, tuple[str, bool]] | None = None
         self._written = b""
         self._starts = Starts(_wall_ms() // 1000)
 
@@ -63,15 +63,15 @@ class IncidentTracker:
         """The last known state of the services."""
         return self._recorder.seen
 
-    def saw(self, event: Event, effects: Sequence[Effect], document: Document, now: int) -> None:
+    def observe(self, event: Event, effects: Sequence[Effect], document: Document, now: int) -> None:
         """Record an event that the controller handled at monotonic time `now`."""
-        if self._recorder.saw(event, effects, document, _wall_ms(), now):
+        if self._recorder.observe(event, effects, document, _wall_ms(), now):
             self._changed.set()
 
     async def run(self) -> None:
         """Load the saved state, then update and store incidents after each change, until cancelled."""
         kept, alive_at = await asyncio.to_thread(self._files.unfinished)
-        chronicle = Chronicle(self._node, kept or UnfinishedIncidents(_wall_ms()), alive_at)
+        chronicle = IncidentBuilder(self._node, kept or UnfinishedIncidents(_wall_ms()), alive_at)
         if (starts := await asyncio.to_thread(self._files.starts)) is not None:
             self._starts = starts
         pause_s, looked = PAUSE_S, False
@@ -81,26 +81,26 @@ class IncidentTracker:
             if not self._changed.is_set():
                 await self._keep([], chronicle if looked else None)
                 if self._recorder.state is not None and self._recorder.state.idle and not chronicle.untraced:
-                    await self._look(Trace((), forget_before=_wall_ms() - int(ALIVE_S * 1000)))
+                    await self._query(Trace((), forget_before=_wall_ms() - int(ALIVE_S * 1000)))
                 continue
             await asyncio.sleep(pause_s)
             begun = time.monotonic()
-            looked = await self._look_once(chronicle) or looked
-            pause_s = max(PAUSE_S, RESTS * (time.monotonic() - begun)) if self._changed.is_set() else PAUSE_S
+            looked = await self._update_once(chronicle) or looked
+            pause_s = max(PAUSE_S, PAUSE_FACTOR * (time.monotonic() - begun)) if self._changed.is_set() else PAUSE_S
             await self._trace(chronicle)
 
-    async def _look_once(self, chronicle: Chronicle) -> bool:
+    async def _update_once(self, chronicle: IncidentBuilder) -> bool:
         self._changed.clear()
-        state, request = self._recorder.state, self._recorder.look(_wall_ms())
+        state, request = self._recorder.state, self._recorder.state_query(_wall_ms())
         if state is None or request is None:
             return False
-        seen = await self._look(request)
-        ended = self._recorder.looked(chronicle, seen)
+        seen = await self._query(request)
+        ended = self._recorder.apply_states(chronicle, seen)
         if seen is None or ended is None:
             if seen is None:
                 self._changed.set()
             else:
-                self._counted.tell(
+                self._counted.log(
                     "look",
                     Note(
                         "warning",
@@ -109,36 +109,36 @@ class IncidentTracker:
                     ),
                 )
             return False
-        self._tell_changes(seen.services, seen.state, is_dc=state.dc == self._node)
+        self._alert_on_changes(seen.services, seen.state, is_dc=state.dc == self._node)
         await self._keep([msgspec.json.encode(each) for each in ended], chronicle)
         if seen.results:
             await asyncio.to_thread(self._keep_starts, seen.results)
         return True
 
-    async def _trace(self, chronicle: Chronicle) -> None:
+    async def _trace(self, chronicle: IncidentBuilder) -> None:
         while (request := self._recorder.trace(chronicle)) is not None:
-            if (answer := await self._look(request)) is None:
+            if (answer := await self._query(request)) is None:
                 self._changed.set()
                 return
             if answer.trouble:
                 text = f"the cause of an incident could not be determined: {answer.trouble}"
-                self._counted.tell("trace", Note("warning", "incidents.untraced", text))
+                self._counted.log("trace", Note("warning", "incidents.untraced", text))
             if answer.causes:
                 await self._keep([msgspec.json.encode(each) for each in chronicle.traced(answer.causes)], chronicle)
 
     def _keep_starts(self, results: Sequence[Result]) -> None:
-        if self._starts.take(results):
+        if self._starts.record(results):
             with suppress(OSError):  # `_keep` logs disk errors.
                 self._files.keep_starts(self._starts)
 
-    def _tell_changes(self, services: Sequence[Service], state: str, *, is_dc: bool) -> None:
+    def _alert_on_changes(self, services: Sequence[Service], state: str, *, is_dc: bool) -> None:
         """Send alerts for changed service states if this node is DC. All nodes track them, to be ready to take over."""
-        before, self._told = self._told, {each.name: (each.state, each.is_served) for each in services}
+        before, self._reported = self._reported, {each.name: (each.state, each.is_served) for each in services}
         if before is not None and is_dc:
-            changed = [each for each in services if before.get(each.name, ("runs", True)) != self._told[each.name]]
-            self._tell([service_event(each, state) for each in changed])
+            changed = [each for each in services if before.get(each.name, ("runs", True)) != self._reported[each.name]]
+            self._send_alerts([service_event(each, state) for each in changed])
 
-    async def _keep(self, ended: list[bytes], chronicle: Chronicle | None) -> None:
+    async def _keep(self, ended: list[bytes], chronicle: IncidentBuilder | None) -> None:
         """Save the ended and open incidents.
 
         `chronicle` is None before the first report, and the files are then kept.
@@ -151,7 +151,7 @@ class IncidentTracker:
             self._written = unfinished
         except OSError as error:
             self._written = b""
-            self._counted.tell("disk", Note("info", "incidents.lost", f"cannot save the incident records: {error}"))
+            self._counted.log("disk", Note("info", "incidents.lost", f"cannot save the incident records: {error}"))
 
 
 def _wall_ms() -> int:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from crmd.incidents.records import SILENT, Step
 from pengine.causes.occurrence import Code, Occurrence
-from pengine.explain.service_values import failure_words
+from pengine.explain.service_values import failure_description
 
 _ATTEMPTS = {"start": "start", "stop": "stop", "promote": "promote", "demote": "demote", "migrate_to": "migrate"}
 _TEMPLATES: dict[str, str] = {
@@ -37,7 +37,7 @@ def describe(event: Occurrence) -> str:
     node, detail, objects = event.node, _optional(" ({})", event.detail), ", ".join(event.objects)
     match event.code:
         case Code.OPERATION_FAILED:
-            why = failure_words(event.detail, event.rc, event.status)
+            why = failure_description(event.detail, event.rc, event.status)
             if event.task in _ATTEMPTS:
                 return f"attempt to {_ATTEMPTS[event.task]} {event.resource} on {node} failed ({why})"
             return f"{event.task} of {event.resource} failed on {node} ({why})"

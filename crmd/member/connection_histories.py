@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.connection_results import CONNECTION, Told
+from crmd.recorded.connection_results import CONNECTION, ConnectionOutcome
 from ipc.units import Milliseconds
 from lrmd.actions import CHANGES_STATE, is_expected
 from lrmd.messages import AgentTraits, Finished, OcfExit, Operation, OperationStatus, ResourceState
@@ -36,7 +36,7 @@ class ConnectionHistories:
         operation: Operation,
         code: OcfExit,
         now: Milliseconds,
-        told: Told | None = None,
+        told: ConnectionOutcome | None = None,
         reason: str = "",
         took_ms: int = 0,
     ) -> None:

@@ -33,7 +33,14 @@ from crmd.peer_messages import (
     TryToReach,
 )
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.connection_results import CONNECTION, CONNECTS, News, Told, is_of_bundle, is_of_guest
+from crmd.recorded.connection_results import (
+    CONNECTION,
+    CONNECTS,
+    ConnectionEnd,
+    ConnectionOutcome,
+    is_of_bundle,
+    is_of_guest,
+)
 from crmd.recorded.remote_states import state_of
 from crmd.recorded.result_places import NOT_KEPT
 from crmd.remote_messages import (
@@ -49,13 +56,13 @@ from crmd.remote_messages import (
     lease_ms,
     silence_ms,
 )
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 from lrmd.messages import OcfExit, Operation
 from pengine.graph import BUNDLE_HOST
 
-LINK_BEAT_TIMER = Timer(Whose.REMOTE, "beat")
-SEARCH_TIMER = Timer(Whose.REMOTE, "search")
+LINK_BEAT_TIMER = Timer(TimerOwner.REMOTE, "beat")
+SEARCH_TIMER = Timer(TimerOwner.REMOTE, "search")
 BEATS_OF_SILENCE = 4
 BEAT_MAX_MS = 2000
 LOST_KEY = "0:0:0:connection-lost"
@@ -140,15 +147,15 @@ class Connections:
             elif self._serves():
                 connection.dialer.send(self._beat(connection))
                 connection.dialer.send(TellState())
-        self.go_on(now)
+        self.advance(now)
 
     # Action requests
 
-    def takes(self, order: Order | CancelOrder | ForgetOrder) -> bool:
+    def handles(self, order: Order | CancelOrder | ForgetOrder) -> bool:
         """Return whether an action request concerns a connection resource."""
         return order.operation.agent == CONNECTION if isinstance(order, Order) else order.resource in self.histories
 
-    def order(self, order: Order | CancelOrder | ForgetOrder, now: Milliseconds) -> None:
+    def handle_request(self, order: Order | CancelOrder | ForgetOrder, now: Milliseconds) -> None:
         """Execute the DC's action request for a connection resource."""
         match order:
             case Order(operation=operation) if operation.action in NOT_KEPT:
@@ -165,7 +172,9 @@ class Connections:
     def _execute(self, operation: Operation, now: Milliseconds) -> None:
         name, action = operation.resource, operation.action
         if name in self._held and self._held[name].starting:
-            self._end(name, News.GIVEN_UP, f"the connection attempt was interrupted by a {action} operation", now)
+            self._end(
+                name, ConnectionEnd.GIVEN_UP, f"the connection attempt was interrupted by a {action} operation", now
+            )
         connection = self._held.get(name)
         if action == "monitor" and is_of_bundle(operation) and self._is_hosted(operation):
             self._bundles.add(name)
@@ -176,12 +185,12 @@ class Connections:
             self._connect(operation, now)
             return
         elif action == "stop":
-            self.histories.ended(operation, OcfExit.OK, now, Told(self._let_go(name)))
+            self.histories.ended(operation, OcfExit.OK, now, ConnectionOutcome(self._release(name)))
             return
         elif action == "migrate_to" and connection is not None:
             connection.handed_over = True
             if connection.search is not None:
-                self.histories.ended(operation, OcfExit.OK, now, Told(self._let_go(name)))
+                self.histories.ended(operation, OcfExit.OK, now, ConnectionOutcome(self._release(name)))
                 return
         self.histories.ended(operation, OcfExit.OK if stands or action != "monitor" else OcfExit.NOT_RUNNING, now)
 
@@ -214,22 +223,22 @@ class Connections:
         self._held[name] = _Connection(
             operation, address, dialer, _Search(now, now + for_ms, for_ms, now + self._beat_ms)
         )
-        self.go_on(now)
+        self.advance(now)
 
-    def _let_go(self, name: str) -> News:
+    def _release(self, name: str) -> ConnectionEnd:
         if name in self._bundles:
             self._bundles.remove(name)
-            return News.RELEASED
+            return ConnectionEnd.RELEASED
         connection = self._held.pop(name, None)
         if connection is None:
-            return News.GIVEN_UP
+            return ConnectionEnd.GIVEN_UP
         is_owner = connection.search is None and not connection.handed_over
         if is_owner:
             connection.dialer.send(Release())
         connection.dialer.close()
-        return News.RELEASED if is_owner else News.GIVEN_UP
+        return ConnectionEnd.RELEASED if is_owner else ConnectionEnd.GIVEN_UP
 
-    def pass_on(self, order: ToRemote) -> None:
+    def relay(self, order: ToRemote) -> None:
         """Relay a message from the DC to a remote node. Without a link it is dropped, as `Sought` has warned the DC."""
         connection = self._held.get(order.node)
         if connection is not None and connection.search is None:
@@ -237,7 +246,7 @@ class Connections:
 
     # links
 
-    def heard(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
+    def on_link_event(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
         """Handle a message from a remote node, or the end of its link."""
         name = event.link.node
         connection = self._held.get(name)
@@ -265,14 +274,14 @@ class Connections:
         if connection.starting:
             connection.starting = False
             self.histories.ended(connection.operation, OcfExit.OK, now, took_ms=took_ms)
-            self._wait_for_the_rest(now)
+            self._extend_other_deadlines(now)
         else:
             self._outbox.note("notice", "remote.found", f"reconnected to {name} after {took_ms} ms", node=name)
         if not self._beating:
             self._beating = True
             self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
 
-    def _wait_for_the_rest(self, now: Milliseconds) -> None:
+    def _extend_other_deadlines(self, now: Milliseconds) -> None:
         """Extend the deadlines of the other starting connections after one has succeeded.
 
         With many connections, the later ones are only waiting for their turn. Probes by other members would add load,
@@ -289,34 +298,34 @@ class Connections:
         if connection.search is None:
             self._lost(connection, event.reason, now)
         elif event.stranger and connection.starting and not state_of(self._cib, name).in_ccm:
-            self._end(name, News.STRANGER, event.reason, now)
+            self._end(name, ConnectionEnd.STRANGER, event.reason, now)
         else:
             connection.search.owned = ""
             connection.dialer.failed(event.reason, now)
-        self.go_on(now)
+        self.advance(now)
 
     def _owned(self, connection: _Connection, reason: str, now: Milliseconds) -> None:
         name, search = connection.operation.resource, connection.search
         if connection.handed_over:
-            self._let_go(name)
+            self._release(name)
         elif connection.starting and search is not None:
             # Keep trying: the owner may just have died, and the remote node may not have noticed yet.
             search.owned, search.until = reason, min(search.until, now + self._silence_ms)
             connection.dialer.failed(reason, now)
-            self.go_on(now)
+            self.advance(now)
         else:
-            self._end(name, News.OWNED, reason, now)
+            self._end(name, ConnectionEnd.OWNED, reason, now)
 
     def _lost(self, connection: _Connection, reason: str, now: Milliseconds) -> None:
         name = connection.operation.resource
         if connection.handed_over:
-            self._let_go(name)
+            self._release(name)
             return
         self._outbox.note(
             "warning", "remote.sought", f"lost the connection to {name} ({reason}); trying to reconnect", node=name
         )
         connection.search = _Search(now, now + self._silence_ms, self._silence_ms)
-        connection.dialer.begin_anew(now)
+        connection.dialer.reset(now)
         if self._serves():
             self._outbox.put(TellDc(OfRemote(name, Sought())))
 
@@ -329,7 +338,7 @@ class Connections:
             if not search.reached_by:
                 search.until = now + self._silence_ms
             search.reached_by[member] = None
-            self.go_on(now)
+            self.advance(now)
 
     def passed_on(self, name: str, now: Milliseconds) -> None:
         """Record that the DC has asked the other members to probe the node, and allow them time to do so."""
@@ -337,7 +346,7 @@ class Connections:
         if connection is not None and (search := connection.search) is not None and search.asked:
             search.passed_on, search.until = True, max(search.until, now + self._beat_ms)
 
-    def go_on(self, now: Milliseconds) -> None:
+    def advance(self, now: Milliseconds) -> None:
         """Advance each search by retrying, asking other members or giving up, and set `SEARCH_TIMER`."""
         due = []
         for name, connection in list(self._held.items()):
@@ -370,27 +379,31 @@ class Connections:
         connection.dialer.attempt(claim, now + self._silence_ms)
 
     def _give_up(self, connection: _Connection, search: _Search, now: Milliseconds) -> None:
-        name, why = connection.operation.resource, connection.dialer.why_not()
+        name, why = connection.operation.resource, connection.dialer.failure_reason()
         if search.owned:
-            self._end(name, News.OWNED, search.owned, now)
+            self._end(name, ConnectionEnd.OWNED, search.owned, now)
         elif search.reached_by:
             others = tuple(search.reached_by)
-            self._end(name, News.ELSEWHERE, f"{why}; the node is reachable from {', '.join(others)}", now, others)
+            self._end(
+                name, ConnectionEnd.ELSEWHERE, f"{why}; the node is reachable from {', '.join(others)}", now, others
+            )
         else:
-            self._end(name, News.UNREACHED, why, now)
+            self._end(name, ConnectionEnd.UNREACHED, why, now)
 
-    def _end(self, name: str, news: News, reason: str, now: Milliseconds, reached_by: tuple[str, ...] = ()) -> None:
+    def _end(
+        self, name: str, news: ConnectionEnd, reason: str, now: Milliseconds, reached_by: tuple[str, ...] = ()
+    ) -> None:
         """Close a connection that ended without a stop request, and record the result."""
         connection = self._held.pop(name)
         connection.dialer.close()
-        failed, operation = news is News.UNREACHED, connection.operation
+        failed, operation = news is ConnectionEnd.UNREACHED, connection.operation
         if not connection.starting:
             watching = self.histories.monitor(name) if failed else None
             operation = watching or replace(operation, action="asyncmon", transition_key=LOST_KEY)
         took_ms = now - connection.search.since if connection.search is not None else 0
         code = OcfExit.GENERIC if failed else OcfExit.UNKNOWN
         self._outbox.note("warning", "remote.lost", f"no connection to {name}: {reason}", node=name)
-        self.histories.ended(operation, code, now, Told(news, reached_by), reason, took_ms)
+        self.histories.ended(operation, code, now, ConnectionOutcome(news, reached_by), reason, took_ms)
 
     # Keepalives
 
@@ -406,7 +419,7 @@ class Connections:
         self._beating = bool(linked)
         if linked:
             self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
-        self.go_on(now)
+        self.advance(now)
 
     def _beat(self, connection: _Connection) -> Beat:
         options = self._cib.options()

@@ -7,7 +7,7 @@ from typing import Never
 
 from cib.access.lists import Subject, may_change_status
 from crmd.events import ClientAsked, ToClient, ToExecutor
-from crmd.member.open_orders import OpenOrders
+from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import ClientReply, DevicesQueried, Failed, QueryDevices
 from crmd.outbox import Outbox
 from crmd.recorded.cib_view import CibView
@@ -31,7 +31,7 @@ class _Open:
 class DeviceQueries:
     """The open queries. Most devices accept one session at a time, so no query occupies one during a fencing."""
 
-    def __init__(self, outbox: Outbox[Never], me: str, cib: CibView, open_orders: OpenOrders) -> None:
+    def __init__(self, outbox: Outbox[Never], me: str, cib: CibView, open_orders: ExecutorRequests) -> None:
         self._outbox = outbox
         self._me = me
         self._cib = cib
@@ -39,7 +39,7 @@ class DeviceQueries:
         self._open: list[_Open] = []
         self._resets: tuple[str, ...] = ()
 
-    def asked(self, event: ClientAsked, request: QueryDevices, now: Milliseconds, *, has_executor: bool) -> None:
+    def submit(self, event: ClientAsked, request: QueryDevices, now: Milliseconds, *, has_executor: bool) -> None:
         """Start a query. It requires the same permission as a fencing test."""
         document = self._cib.document
         entry = _Open(event, device_query(document, request.question, request.name, max(0, request.timeout_ms)))
@@ -60,7 +60,7 @@ class DeviceQueries:
                 return True
         return False
 
-    def give_way(self, resets: tuple[str, ...]) -> None:
+    def yield_to_fencing(self, resets: tuple[str, ...]) -> None:
         """Cancel the queries that occupy a device while the nodes in `resets` are being fenced."""
         self._resets = resets
         for entry in list(self._open):

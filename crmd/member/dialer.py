@@ -56,7 +56,7 @@ class Dialer:
         self.trouble, self.due = trouble, Milliseconds(now + self._pause_ms)
         self._pause_ms = min(2 * self._pause_ms, LONGEST_PAUSE_MS)
 
-    def begin_anew(self, now: Milliseconds) -> None:
+    def reset(self, now: Milliseconds) -> None:
         """Close a lost link and reset the backoff, so that the next attempt is due immediately."""
         self.close()
         self.trouble, self.due, self._pause_ms = "", now, FIRST_PAUSE_MS
@@ -67,6 +67,6 @@ class Dialer:
             self._outbox.put(CloseLink(self.link))
             self.link = None
 
-    def why_not(self) -> str:
+    def failure_reason(self) -> str:
         """Return an error message with the node's address and the last failure."""
         return f"{self._address.host} port {self._address.port}: {self.trouble or 'no answer'}"

@@ -23,10 +23,10 @@ from msgspec.structs import replace
 
 from crmd.outbox import Outbox, Say
 from crmd.peer_messages import Vote
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 
-VOTE_TIMER = Timer(Whose.ELECTION, "votes")
+VOTE_TIMER = Timer(TimerOwner.ELECTION, "votes")
 """The timeout for missing votes or an unresponsive collector."""
 
 ALL = ""
@@ -83,7 +83,7 @@ def rank(name: str, vote: Vote) -> tuple[bool, int, int, str]:
 
 
 @dataclass(slots=True)
-class _Count:
+class _Round:
     """This node's state for one election round."""
 
     began: Milliseconds
@@ -116,7 +116,7 @@ class Election:
         self._members: tuple[str, ...] = ()
         self._up: dict[str, bool] = {}
         self._round = 0
-        self._count: _Count | None = None
+        self._count: _Round | None = None
         """The state of the current round, or None once its winner is known."""
         self.standing = Candidacy(is_dc=False, served=0)
         """This node's candidacy, which the controller updates and each new round reads."""
@@ -177,7 +177,7 @@ class Election:
             count.votes.pop(node, None)
             count.told.discard(node)
             if node == count.collector:
-                self._pass_on(count, now)
+                self._try_next_collector(count, now)
         self._decide(count)
 
     def received(self, sender: str, vote: Vote, now: Milliseconds) -> None:
@@ -194,10 +194,10 @@ class Election:
             return
         elif vote.round < self._round:
             # The sender's controller is new and behind. This vote moves it into the current round.
-            self._outbox.say(sender, self._vote(count))
+            self._outbox.send(sender, self._vote(count))
             return
         if vote.winner:
-            self._name(vote.winner)
+            self._declare_winner(vote.winner)
             return
         if sender not in count.votes:
             count.grew_at = now
@@ -210,7 +210,7 @@ class Election:
         if (count := self._count) is None:
             return
         if count.collector not in (ALL, self._me):
-            self._pass_on(count, now)
+            self._try_next_collector(count, now)
             self._decide(count)
             return
         silent = self._missing(count)
@@ -226,20 +226,20 @@ class Election:
 
     # Sending votes
 
-    def _begin(self, round_: int, reason: str, now: Milliseconds) -> _Count:
+    def _begin(self, round_: int, reason: str, now: Milliseconds) -> _Round:
         # Read before RoundBegan makes the controller resign.
         standing, minutes = self.standing, (now - self._started) // MINUTE_MS
         if self.goes_ahead():
             standing = Candidacy(is_dc=True, served=AHEAD + standing.served)
         vote = Vote(self._view, round_, self._incarnation, standing.is_dc, standing.served, minutes)
         collected = len(self._members) > ALL_TO_ALL_MAX and not self.comes_late
-        count = _Count(now, now, {self._me: vote}, self._running()[:COLLECTORS] if collected else [])
+        count = _Round(now, now, {self._me: vote}, self._running()[:COLLECTORS] if collected else [])
         self._round, self._count, self.comes_late = round_, count, False
         self._outbox.put(RoundBegan(round_, reason))
-        self._pass_on(count, now)
+        self._try_next_collector(count, now)
         return count
 
-    def _pass_on(self, count: _Count, now: Milliseconds) -> None:
+    def _try_next_collector(self, count: _Round, now: Milliseconds) -> None:
         """Send the vote to the next collector, or broadcast it if none is left."""
         if count.collector and count.collector not in count.votes:
             count.passed_over.add(count.collector)
@@ -247,19 +247,19 @@ class Election:
         count.collectors = [name for name in count.collectors if self._runs(name)]
         self._vote_to(count, count.collectors.pop(0) if count.collectors else ALL, now)
 
-    def _vote_to(self, count: _Count, collector: str, now: Milliseconds) -> None:
+    def _vote_to(self, count: _Round, collector: str, now: Milliseconds) -> None:
         count.collector = collector
         to_all = collector in (ALL, self._me)
         count.told.update(self._members if to_all else (collector,))
-        self._outbox.say(ALL if to_all else collector, self._vote(count))
+        self._outbox.send(ALL if to_all else collector, self._vote(count))
         # A collector must repeat its request before the other members time out.
         self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms // (2 if collector == self._me else 1))
 
-    def _vote(self, count: _Count) -> Vote:
+    def _vote(self, count: _Round) -> Vote:
         awaited = count.overdue if count.collector == self._me else ()
         return replace(count.votes[self._me], collector=count.collector, awaited=awaited)
 
-    def _answer(self, count: _Count, sender: str, vote: Vote, now: Milliseconds) -> None:
+    def _answer(self, count: _Round, sender: str, vote: Vote, now: Milliseconds) -> None:
         """Send this node's vote to any member that is counting, even if it is not this node's collector."""
         follows = count.collector not in (ALL, self._me)
         if follows and vote.collector == self._me:
@@ -271,7 +271,7 @@ class Election:
             self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms)
         if vote.collector in (ALL, sender) and sender not in count.told:
             count.told.add(sender)
-            self._outbox.say(sender, self._vote(count))
+            self._outbox.send(sender, self._vote(count))
 
     # counting
 
@@ -281,15 +281,15 @@ class Election:
     def _running(self) -> list[str]:
         return [name for name in self._members if self._runs(name)]
 
-    def _missing(self, count: _Count) -> list[str]:
+    def _missing(self, count: _Round) -> list[str]:
         return [name for name in self._running() if name not in count.votes]
 
-    def _decide(self, count: _Count) -> None:
+    def _decide(self, count: _Round) -> None:
         """Elect a winner if all votes have arrived, except those of collectors that already timed out."""
         if count.passed_over.issuperset(self._missing(count)):
             self._elect(count)
 
-    def _may_do_without(self, count: _Count, silent: list[str], now: Milliseconds) -> bool:
+    def _may_do_without(self, count: _Round, silent: list[str], now: Milliseconds) -> bool:
         """Return whether the election may end without the missing votes.
 
         The wait continues while votes still arrive. A minority waits longer, because it could elect one of several
@@ -300,22 +300,22 @@ class Election:
         is_quiet = now >= max(count.began + self._vote_bound_ms, count.grew_at + self._vote_bound_ms // 2)
         return is_quiet and len(count.votes) >= len(silent)
 
-    def _wait_on(self, count: _Count, silent: list[str], now: Milliseconds) -> None:
+    def _wait_on(self, count: _Round, silent: list[str], now: Milliseconds) -> None:
         if now >= count.began + self._vote_bound_ms:
             count.overdue = tuple(silent)
         if count.collector == self._me:
-            self._outbox.say(ALL, self._vote(count))
+            self._outbox.send(ALL, self._vote(count))
         self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms // 2)
 
-    def _elect(self, count: _Count) -> None:
+    def _elect(self, count: _Round) -> None:
         winner = min(count.votes, key=lambda name: rank(name, count.votes[name]))
         # Members that broadcast count for themselves, and may run a release that does not understand results.
         followers = tuple(name for name, vote in count.votes.items() if name != self._me and vote.collector != ALL)
         if count.collector == self._me and followers:
             self._outbox.put(Say(followers, replace(self._vote(count), winner=winner, awaited=())))
-        self._name(winner)
+        self._declare_winner(winner)
 
-    def _name(self, winner: str) -> None:
+    def _declare_winner(self, winner: str) -> None:
         self._end()
         self._outbox.put(WonElection(self._round) if winner == self._me else LostElection(self._round, winner))
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from cib.configuration import fenceable_nodes
 from crmd.events import ToExecutor
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import OpenOrders
+from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import CheckFencing, ClientReply, Failed, FencingChecked
 from crmd.outbox import Outbox
 from crmd.peer_messages import ForwardAnswer
@@ -31,7 +31,7 @@ class FencingChecks:
     """
 
     def __init__(
-        self, outbox: Outbox[Never], me: str, cib: CibView, membership: KnownMembership, open_orders: OpenOrders
+        self, outbox: Outbox[Never], me: str, cib: CibView, membership: KnownMembership, open_orders: ExecutorRequests
     ) -> None:
         self._outbox = outbox
         self._me = me
@@ -50,16 +50,16 @@ class FencingChecks:
         self._checked_at = 0
         self._connected = False
 
-    def asked(
+    def submit(
         self, sender: str, number: int, request: CheckFencing, resets: tuple[str, ...], now: Milliseconds
     ) -> None:
         """Start or join a test for a member, or send it the last result. `resets` lists the nodes being fenced."""
         if request.last:
-            self._outbox.say(sender, ForwardAnswer(number, self._last()))
+            self._outbox.send(sender, ForwardAnswer(number, self._last()))
             return
         self._waiting.append((sender, number))
         if resets:
-            self.give_way(resets)
+            self.yield_to_fencing(resets)
         elif not self._connected:
             self._give_up("cannot test the fencing devices because lrmd is not running")
         elif self._checkup is None:
@@ -71,11 +71,11 @@ class FencingChecks:
         if event is None:
             return False
         if self._checkup is not None:
-            self._order(self._checkup.ran(event, now))
+            self._run_agents(self._checkup.ran(event, now))
             self._end_if_over(self._checkup)
         return True
 
-    def give_way(self, resets: tuple[str, ...]) -> None:
+    def yield_to_fencing(self, resets: tuple[str, ...]) -> None:
         """Abort the test if any node is being fenced, so that it does not occupy a device."""
         if not resets or not (self._waiting or self._checkup):
             return
@@ -109,10 +109,10 @@ class FencingChecks:
         names = fenceable_nodes(self._cib.document)
         self._nodes = frozenset(names)
         self._checkup = Checkup(configured, self._me, names, self._membership.names)
-        self._order(self._checkup.begin(now))
+        self._run_agents(self._checkup.begin(now))
         self._end_if_over(self._checkup)
 
-    def _order(self, orders: list[RunAgent]) -> None:
+    def _run_agents(self, orders: list[RunAgent]) -> None:
         for order in orders:
             self._outbox.put(ToExecutor(self._agents.begin(self._open_orders.next_request(), order)))
 
@@ -145,5 +145,5 @@ class FencingChecks:
 
     def _reply(self, reply: ClientReply) -> None:
         for sender, number in self._waiting:
-            self._outbox.say(sender, ForwardAnswer(number, reply))
+            self._outbox.send(sender, ForwardAnswer(number, reply))
         self._waiting.clear()

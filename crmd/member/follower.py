@@ -34,19 +34,19 @@ from crmd.peer_messages import (
 )
 from crmd.recorded.cib_view import CibView
 from crmd.states import RECORDED
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Deaf, Member
 from ipc.units import Milliseconds
 from lrmd.messages import OrderStamp, ResourceTable
 
-OFFER_TIMER = Timer(Whose.MEMBER, "offer")
-SILENCE_TIMER = Timer(Whose.MEMBER, "silence")
+OFFER_TIMER = Timer(TimerOwner.MEMBER, "offer")
+SILENCE_TIMER = Timer(TimerOwner.MEMBER, "silence")
 _SILENT_BEATS = 4
 _RECORDED = tuple(state.value for state in RECORDED)
 
 CLOCKS_APART_S = 5
 """The clock difference between a node and the DC above which a warning is logged."""
-STATUSES_BELIEVED = 3
+CLOCK_SAMPLES = 3
 """The number of consecutive DC status messages that must agree before the clock warning changes."""
 
 
@@ -82,7 +82,7 @@ class Follower:
         self._accepted_dc = AcceptedDc()
         self._dc_incarnation = 0
         self._dc_tells_first = False
-        self._fencing_told = NO_FENCING
+        self._reported_fencing = NO_FENCING
         """The fencer status that was last sent to the DC."""
         self._pending: Offer | None = None
         """The join offer that will be answered when lrmd's resource table arrives."""
@@ -156,7 +156,7 @@ class Follower:
             f"election round {newest.round})",
             dc=sender,
         )
-        self._outbox.say(sender, Refuse(term, newest))
+        self._outbox.send(sender, Refuse(term, newest))
 
     def accept_oneself(self, term: Term) -> bool:
         """Accept this node as DC. Return False if a DC of this or a later round was already accepted."""
@@ -179,18 +179,18 @@ class Follower:
         offer = self._pending
         assert offer is not None
         self._outbox.cancel(OFFER_TIMER)
-        self.heard_dc(now)
+        self.restart_silence_timer(now)
         if offer.previous != NO_TERM and offer.previous == self.served:
             self._pending = None
-            self._outbox.say(offer.term.dc, self.request(offer.term, None, stopping))
+            self._outbox.send(offer.term.dc, self.request(offer.term, None, stopping))
         else:
             self._node.greet()
 
-    def table_here(self, table: ResourceTable, stopping: bool) -> None:
+    def on_resource_table(self, table: ResourceTable, stopping: bool) -> None:
         """Send the join request that was waiting for lrmd's resource table."""
         offer, self._pending = self._pending, None
         if offer is not None:
-            self._outbox.say(offer.term.dc, self.request(offer.term, table, stopping))
+            self._outbox.send(offer.term.dc, self.request(offer.term, table, stopping))
 
     def wait_for_table(self, term: Term) -> None:
         """Request lrmd's resource table for this node's own join as the DC of `term`."""
@@ -207,7 +207,7 @@ class Follower:
         """Build the join request that reports this node's state to the DC."""
         # Until this node has been recorded, the CIB holds the attributes of its previous incarnation.
         attributes = self._cib.transient(self._me) if self.recorded else None
-        self._fencing_told = self.fencing
+        self._reported_fencing = self.fencing
         if table is not None:
             table = replace(table, resources=(*table.resources, *self._connections.histories.states()))
         return JoinRequest(
@@ -248,13 +248,13 @@ class Follower:
             return False
         self._acknowledged = True
         self.dc_keeps_private = private is not None
-        self.private.take(private or ())
+        self.private.merge(private or ())
         return True
 
     def private_changed(self, message: PrivateChanged) -> None:
         """Apply a DC's private attribute update. Between terms it is still accepted, and is passed to the next DC."""
         if self.term in (message.term, NO_TERM):
-            self.private.take(message.sets)
+            self.private.merge(message.sets)
 
     def in_step(self, view: int, round_: int) -> bool:
         """Return whether the replica's synchronisation in this view and round completes the join."""
@@ -266,7 +266,7 @@ class Follower:
     def serve(self, *, quorate: bool) -> None:
         """Complete the join: start accepting action requests and confirm that to the DC."""
         self.serve_oneself(quorate=quorate)
-        self._outbox.say(self.term.dc, JoinConfirm(self.term))
+        self._outbox.send(self.term.dc, JoinConfirm(self.term))
 
     def serve_oneself(self, *, quorate: bool) -> None:
         """Start accepting action requests without sending a confirmation, as the DC's own node does."""
@@ -280,21 +280,21 @@ class Follower:
         """Remember that this node has been part of a quorate partition, if it is currently joined."""
         self.met_quorum = self.met_quorum or (quorate and self.serving)
 
-    def tell_of_fencing(self, known: FencingHere) -> None:
+    def report_fencer_status(self, known: FencingHere) -> None:
         """Send the local fencer's status to the DC if it has changed."""
         self.fencing = known
-        if self.serving and self.fencing != self._fencing_told:
-            self._fencing_told = self.fencing
-            self._outbox.say(self.term.dc, Results((), self.fencing))
+        if self.serving and self.fencing != self._reported_fencing:
+            self._reported_fencing = self.fencing
+            self._outbox.send(self.term.dc, Results((), self.fencing))
 
     # DC liveness
 
-    def heard_dc(self, now: Milliseconds) -> None:
+    def restart_silence_timer(self, now: Milliseconds) -> None:
         """Restart the timeout for a silent DC."""
         if self.term.dc and self.term.dc != self._me:
             self._outbox.timer(SILENCE_TIMER, now + _SILENT_BEATS * self._beat_ms)
 
-    def heard(self, sender: str, now: Milliseconds) -> None:
+    def record_activity(self, sender: str, now: Milliseconds) -> None:
         """Treat any message from the DC as proof of liveness, because its status may be queued behind other
         messages.
         """
@@ -308,7 +308,7 @@ class Follower:
         """
         if now >= self._dc_heard_at + _SILENT_BEATS * self._beat_ms // 2:
             return True
-        self.heard_dc(self._dc_heard_at)
+        self.restart_silence_timer(self._dc_heard_at)
         return False
 
     def dc_status(self, sender: str, status: DcStatus, now: Milliseconds) -> bool:
@@ -316,7 +316,7 @@ class Follower:
         if status.term != self.term or sender != self.term.dc:
             return False
         self.status = status
-        self.heard_dc(now)
+        self.restart_silence_timer(now)
         if status.wall:
             self._compare_clocks(self._cib.wall - status.wall)
         return True
@@ -326,7 +326,7 @@ class Follower:
         apart = abs(ahead_s) > CLOCKS_APART_S
         # A single message may simply have been delayed.
         self._seen_otherwise = self._seen_otherwise + 1 if apart != self._clocks_apart else 0
-        if self._seen_otherwise < STATUSES_BELIEVED:
+        if self._seen_otherwise < CLOCK_SAMPLES:
             return
         self._clocks_apart, self._seen_otherwise = apart, 0
         dc = self.term.dc
@@ -342,20 +342,22 @@ class Follower:
 
     # Action requests
 
-    def order(self, sender: str, order: Order | CancelOrder | ForgetOrder | LeaveOrder, now: Milliseconds) -> None:
+    def handle_request(
+        self, sender: str, order: Order | CancelOrder | ForgetOrder | LeaveOrder, now: Milliseconds
+    ) -> None:
         """Execute an action request from the accepted DC, or reject it."""
         term = _term_of(order.stamp)
         if sender == term.dc and term == self.term and not self.serving:
             key = order.operation.transition_key if isinstance(order, Order) else order.key
-            self._outbox.say(sender, OrderDone(key, "refused", "this node is joining"))
+            self._outbox.send(sender, OrderDone(key, "refused", "this node is joining"))
         elif sender != term.dc or not self._accepted_dc.obeys(term):
             self.refuse(sender, term, f"{type(order).__name__}")
         elif isinstance(order, LeaveOrder):
             self._outbox.put(LetGo(sender, order.key, order.leave_running))
-        elif self._connections.takes(order):
-            self._connections.order(order, now)
+        elif self._connections.handles(order):
+            self._connections.handle_request(order, now)
         else:
-            self._node.order(order)
+            self._node.handle_request(order)
 
 
 def _term_of(stamp: OrderStamp) -> Term:

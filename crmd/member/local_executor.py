@@ -9,7 +9,7 @@ from __future__ import annotations
 import msgspec
 
 from crmd.events import ToExecutor
-from crmd.member.open_orders import Ending, OpenOrders
+from crmd.member.open_orders import Ending, ExecutorRequests
 from crmd.member.recorder import Recorder
 from crmd.member.shutdown import ActiveResources, EverythingStopped, LocalStop
 from crmd.outbox import Outbox
@@ -49,7 +49,7 @@ class LocalExecutor:
     def __init__(self, outbox: Outbox[NodeEffect], node: str, resend_ms: int) -> None:
         self._outbox = outbox
         self._node = node
-        self.open_orders = OpenOrders(outbox)
+        self.open_orders = ExecutorRequests(outbox)
         self.recorder = Recorder(outbox, resend_ms)
         self.active = ActiveResources()
         self.local_stop = LocalStop(outbox, node, self.active, self.open_orders)
@@ -104,7 +104,7 @@ class LocalExecutor:
             case ResourceTable():
                 self.active.table(message)
                 self.open_orders.table(message)
-                self.local_stop.again()
+                self.local_stop.retry()
                 self._outbox.put(TableHere(message))
             case Ran():
                 self._outbox.put(RanHere(message))
@@ -121,12 +121,12 @@ class LocalExecutor:
 
     # Action requests
 
-    def order(self, order: Order | CancelOrder | ForgetOrder) -> None:
+    def handle_request(self, order: Order | CancelOrder | ForgetOrder) -> None:
         """Pass the DC's request to lrmd: run an operation, cancel a recurring one, or erase a resource's history."""
         match order:
             case Order():
-                self.active.ordered(order.operation)
-                self.open_orders.order(order)
+                self.active.requested(order.operation)
+                self.open_orders.execute(order)
             case CancelOrder():
                 self.open_orders.cancel(order)
             case ForgetOrder():

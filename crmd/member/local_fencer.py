@@ -7,7 +7,7 @@ import msgspec
 from cib.access.lists import Subject, may_change_status
 from cib.configuration import voters
 from crmd.events import FencingRecorded, ToExecutor, ToHeartbeat
-from crmd.member.open_orders import OpenOrders
+from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import Failed, FenceHistory, FenceRecords
 from crmd.messages import FenceRecord as ShownRecord
 from crmd.outbox import Outbox, Say
@@ -33,20 +33,20 @@ from stonith.events import (
     HistoryCleaned,
     HistoryWanted,
     KillAgent,
-    OwnReset,
     OwnResetsKnown,
     PeerSaid,
     RecordChanged,
     ResetOrdered,
     RunAgent,
     SendFencer,
+    WatchdogPromise,
 )
-from stonith.fenced_past import FencedPast, Instant
+from stonith.fenced_past import Instant, LastFencingTimes
 from stonith.fencer import Fencer
 from stonith.messages import CLUSTER, FenceRecord, FencerMessage, ShareRecords
 
 
-class Asked(msgspec.Struct, frozen=True):
+class FencingOrigin(msgspec.Struct, frozen=True):
     """The origin of a fencing request: the DC's transition, or a client on node `origin`."""
 
     term: Term
@@ -66,30 +66,32 @@ class Asked(msgspec.Struct, frozen=True):
 class FencingOver(msgspec.Struct, frozen=True, tag=True):
     """Effect: a fencing request has succeeded or failed."""
 
-    asked: Asked
+    asked: FencingOrigin
     done: FencingDone
 
 
 class LocalFencer:
     """Drives the local fencer and matches each of its results to exactly one request."""
 
-    def __init__(self, outbox: Outbox[FencingOver], fencer: Fencer, cib: CibView, open_orders: OpenOrders) -> None:
+    def __init__(
+        self, outbox: Outbox[FencingOver], fencer: Fencer, cib: CibView, open_orders: ExecutorRequests
+    ) -> None:
         self._outbox = outbox
         self._fencer = fencer
         self._cib = cib
         self._open_orders = open_orders
         self._agents = AgentRuns()
-        self._past = FencedPast(fencer.node)
-        self.own_end = ""
+        self._past = LastFencingTimes(fencer.node)
+        self.fenced_alive_reason = ""
         """The report that this node was fenced although it is still running, or empty."""
         self._ended: dict[str, int] = {}
         """The latest generation of each node that the local fencer knows to be fenced."""
-        self._asked: dict[int, Asked] = {}
+        self._asked: dict[int, FencingOrigin] = {}
         self._last = 0
         self._devices: DevicesChanged | None = None
         self._names: dict[str, str] = {}
         """The configured node names by their lower-case form, for case-insensitive lookup."""
-        self._own_resets: tuple[OwnReset, ...] = ()
+        self._own_resets: tuple[WatchdogPromise, ...] = ()
         self._connected = False
         self._waiting: list[RunOnce] = []
         """The agent calls that wait for lrmd to connect. If sent earlier, they would never be answered."""
@@ -104,7 +106,7 @@ class LocalFencer:
             if not may_change_status(self._cib.document, Subject.of(user), request.target):
                 text = "permission denied: the ACLs do not allow you to clean up the fencing history"
                 return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
-            self._give(HistoryCleaned(request.target), now)
+            self._dispatch(HistoryCleaned(request.target), now)
         shown = tuple(ShownRecord.of(record) for record in self.records(request.target))
         return FenceRecords(request.id, shown, self._past.until(request.target, self._instant(now)))
 
@@ -120,7 +122,7 @@ class LocalFencer:
         if devices == self._devices:
             return False
         self._devices = devices
-        self._give(devices, now)
+        self._dispatch(devices, now)
         return True
 
     def members(self, names: tuple[str, ...], lives: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
@@ -129,25 +131,25 @@ class LocalFencer:
         `lives` holds each node's last known generation. `asks` allows requesting the fencing history from all members.
         """
         self._past.members_changed({name: lives.get(name, 0) for name in names}, self._instant(now))
-        self._give(FencerMembers(names, tuple(lives.items()), asks), now)
+        self._dispatch(FencerMembers(names, tuple(lives.items()), asks), now)
 
     def wants_history(self, of: tuple[str, ...], now: Milliseconds) -> None:
         """Request the fencing history from these members, unless it has already been requested."""
-        self._give(HistoryWanted(of), now)
+        self._dispatch(HistoryWanted(of), now)
 
-    def own_resets(self, nodes: tuple[OwnReset, ...], now: Milliseconds) -> None:
+    def own_resets(self, nodes: tuple[WatchdogPromise, ...], now: Milliseconds) -> None:
         """Record which nodes self-fence with a watchdog, and since when each has been isolated."""
         self._own_resets = nodes
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
 
-    def _tell_own_resets(self, now: Milliseconds) -> None:
+    def _update_self_fencing(self, now: Milliseconds) -> None:
         """Pass the self-fencing nodes to the fencer, except those that stopped and left resources running.
 
         Their watchdogs are disarmed even if their leave announcement was lost. Their mark was written before they
         stopped.
         """
         marked = [mark.node for mark in self._cib.left_running()] if self._own_resets else []
-        self._give(OwnResetsKnown(tuple(each for each in self._own_resets if each.name not in marked)), now)
+        self._dispatch(OwnResetsKnown(tuple(each for each in self._own_resets if each.name not in marked)), now)
 
     @property
     def resets(self) -> tuple[str, ...]:
@@ -161,7 +163,7 @@ class LocalFencer:
 
     def request(
         self,
-        asked: Asked,
+        asked: FencingOrigin,
         target: str,
         action: FenceAction,
         timeout_ms: int,
@@ -174,30 +176,30 @@ class LocalFencer:
         self._asked[self._last] = asked
         target = self._names.get(target.lower(), target)
         if self._own_resets:
-            self._tell_own_resets(now)
+            self._update_self_fencing(now)
         event = FenceRequested(
             self._last, target, action, timeout_ms, asked.client, WallSeconds(self._cib.wall), delay_ms, head_start_ms,
             asked.why,
         )  # fmt: skip
-        self._give(event, now)
+        self._dispatch(event, now)
 
-    def confirm(self, asked: Asked, target: str, now: Milliseconds) -> None:
+    def confirm(self, asked: FencingOrigin, target: str, now: Milliseconds) -> None:
         """Pass an administrator's confirmation that a node is down to the fencer."""
         self._last += 1
         self._asked[self._last] = asked
         target = self._names.get(target.lower(), target)
-        self._give(FenceConfirmed(self._last, target, asked.client, WallSeconds(self._cib.wall)), now)
+        self._dispatch(FenceConfirmed(self._last, target, asked.client, WallSeconds(self._cib.wall)), now)
 
     def peer(self, sender: str, message: FencerMessage, now: Milliseconds) -> None:
         """Pass a message from another member's fencer to the local one."""
-        self._give(PeerSaid(sender, message), now)
+        self._dispatch(PeerSaid(sender, message), now)
 
     def ran(self, answer: Ran, now: Milliseconds) -> bool:
         """Handle the result of an agent call. Return False if the fencer did not request it."""
         event = self._agents.ran(answer, self._cib.wall)
         if event is None:
             return False
-        self._give(event, now)
+        self._dispatch(event, now)
         return True
 
     def executor_connected(self) -> None:
@@ -212,13 +214,13 @@ class LocalFencer:
         self._connected = False
         self._waiting.clear()
         self._agents.lost()
-        self._give(ExecutorLost(), now)
+        self._dispatch(ExecutorLost(), now)
 
     def fired(self, name: str, now: Milliseconds) -> None:
         """Pass an expired timer to the fencer."""
-        self._give(TimerFired(name), now)
+        self._dispatch(TimerFired(name), now)
 
-    def _give(self, event: FencerEvent, now: Milliseconds) -> None:
+    def _dispatch(self, event: FencerEvent, now: Milliseconds) -> None:
         over: list[FencingOver] = []
         for effect in self._fencer.handle(event, now):
             match effect:
@@ -234,13 +236,13 @@ class LocalFencer:
                     if effect.ok and effect.action != "on" and not self._cib.is_remote(effect.target):
                         self._ended[effect.target] = effect.life
                     # ID 0 is an operation performed for another member, whose result belongs to the current DC.
-                    asked = self._asked.pop(effect.id, None) if effect.id else Asked(NO_TERM, 0)
+                    asked = self._asked.pop(effect.id, None) if effect.id else FencingOrigin(NO_TERM, 0)
                     if asked is not None:
                         over.append(FencingOver(asked, effect))
                 case SendFencer(to, message):
                     self._outbox.put(Say(to, OfFencer(message)))
                 case FencedAlive(reason):
-                    self.own_end = reason
+                    self.fenced_alive_reason = reason
                 case ResetOrdered(reason):
                     self._outbox.put(ToHeartbeat(Reset(reason)))
                 case SetTimer() | CancelTimer() | Note():

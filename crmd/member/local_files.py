@@ -21,13 +21,13 @@ class LocalFiles:
         """The requesting term and its request number, by local request number."""
         self._last = 0
 
-    def ordered(self, order: FilesOrder) -> None:
+    def handle_request(self, order: FilesOrder) -> None:
         """Forward a file change from the DC to the cluster stack."""
         self._last += 1
         self._orders[self._last] = order.term, order.take.number
         self._outbox.put(ToHeartbeat(replace(order.take, number=self._last)))
 
-    def taken(self, answer: FilesTaken, term: Term, disk_failure: str = "") -> None:
+    def on_result(self, answer: FilesTaken, term: Term, disk_failure: str = "") -> None:
         """Send the result of a file change to the DC, if the current `term` requested it.
 
         `disk_failure` is the last error in writing the CIB, which is more informative than the free space check.
@@ -36,7 +36,7 @@ class LocalFiles:
             answer = replace(answer, now=replace(answer.now, disk=disk_failure))
         ordered_in, number = self._orders.pop(answer.number, (None, 0))
         if ordered_in == term:
-            self._outbox.say(term.dc, FilesAnswer(term, replace(answer, number=number)))
+            self._outbox.send(term.dc, FilesAnswer(term, replace(answer, number=number)))
 
     def messaging_died(self) -> None:
         """Discard the pending changes, which the dead heartbeat daemon will never answer."""

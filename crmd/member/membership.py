@@ -26,11 +26,11 @@ class KnownMembership:
         self.quorum: Quorum = NO_QUORUM
         self.peers: dict[str, PeerState] = {}
         """The reported state of each member's controller. Unlisted controllers are running."""
-        self.lives: dict[str, int] = {}
+        self.generations: dict[str, int] = {}
         """Each node's generation in the last view that contained it."""
         self.left: dict[str, int] = {}
         """The last generation of each node that left cleanly and has not returned."""
-        self.emptying: tuple[str, ...] = ()
+        self.draining: tuple[str, ...] = ()
         """The lost nodes that are still stopping their resources. See `crmd.dc.emptying`."""
         self.stop_failed: tuple[str, ...] = ()
         self.hold_until = Milliseconds(0)
@@ -51,7 +51,7 @@ class KnownMembership:
 
     def last_seen(self, name: str) -> int:
         """Return a node's generation in the last view that contained it, or 0 if it was never seen."""
-        return self.lives.get(name, 0)
+        return self.generations.get(name, 0)
 
     def controllers_up(self) -> dict[str, bool]:
         """Return whether each member's controller is running."""
@@ -59,7 +59,7 @@ class KnownMembership:
 
     def welcomed(self, message: Welcome) -> None:
         """Store the initial settings and peer states from the cluster stack."""
-        self.settings, self.peers, self.emptying = message.settings, dict(message.peers), message.emptying
+        self.settings, self.peers, self.draining = message.settings, dict(message.peers), message.emptying
         self.stop_failed = message.stop_failed
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
@@ -67,25 +67,25 @@ class KnownMembership:
         self.quorum = quorum
         if quorum.quorate:
             self.hold_until = max(self.hold_until, self._stops_until)
-        if not _decides(quorum):
+        if not _others_self_fence(quorum):
             self._together_since = None
         elif self._together_since is None:
             self._together_since = now
 
-    def without(self, name: str) -> Milliseconds | None:
+    def excluded_since(self, name: str) -> Milliseconds | None:
         """Return the time since which a stable majority has excluded the node, or None."""
         if self._together_since is None or self.view is None or name in self.view.names:
             return None
         return max(self._together_since, self._without.get(name, self._together_since))
 
-    def _note_company(self, message: ViewInstalled, now: Milliseconds) -> None:
+    def _update_exclusion_times(self, message: ViewInstalled, now: Milliseconds) -> None:
         """Update how long absent nodes have been excluded.
 
         A new member resets this, as it may just have been with them.
         """
         before = () if self.view is None else self.view.members
         newcomer = any(one not in before or one.name in message.lost for one in message.view.members)
-        if newcomer or not _decides(message.quorum):
+        if newcomer or not _others_self_fence(message.quorum):
             self._together_since = None
         self.quorum_changed(message.quorum, now)
         for one in before:
@@ -102,7 +102,7 @@ class KnownMembership:
         """
         unknown = () if self.quorum.quorate else voters
         self._stops_until = Milliseconds(0)
-        self._note_company(message, now)
+        self._update_exclusion_times(message, now)
         before, view = self.view, message.view
         self.view, self.quorum = view, message.quorum
         if before is not None:
@@ -110,7 +110,7 @@ class KnownMembership:
             self.peers = {name: state for name, state in self.peers.items() if name in stayed}
         self.left |= {name: self.last_seen(name) for name in message.left}
         for member in view.members:
-            self.lives[member.name] = member.generation
+            self.generations[member.name] = member.generation
         for name in (*message.lost, *view.names):
             self.left.pop(name, None)
         grace = self.settings.stop_grace_ms
@@ -127,13 +127,13 @@ class KnownMembership:
         self._together_since = None
 
 
-def _decides(quorum: Quorum) -> bool:
+def _others_self_fence(quorum: Quorum) -> bool:
     """Return whether every node outside this partition stops feeding its watchdog."""
     is_chosen_half = quorum.by_device and 2 * quorum.votes == quorum.expected
     return quorum.quorate and (quorum.basis == "majority" or is_chosen_half) and quorum.expected > 2
 
 
-def in_words(message: ViewInstalled) -> str:
+def describe_view(message: ViewInstalled) -> str:
     """Describe a view for the log, such as `membership 3: n1, n2; lost n3`."""
     parts = [f"membership {message.view.number}: {', '.join(message.view.names)}"]
     parts += [f"{word} {', '.join(names)}" for word, names in (("lost", message.lost), ("left", message.left)) if names]

@@ -45,7 +45,7 @@ class _Entry:
     operation: Operation | None
 
 
-class OpenOrders:
+class ExecutorRequests:
     """The pending requests to lrmd. Each is closed by exactly one reply or by lrmd's death."""
 
     def __init__(self, outbox: Outbox[Never], first_request: int = 0) -> None:
@@ -72,7 +72,7 @@ class OpenOrders:
         """Stop expecting replies to `Hello` from an lrmd that has died."""
         self._greetings.clear()
 
-    def order(self, order: Order) -> None:
+    def execute(self, order: Order) -> None:
         """Run an operation for the DC."""
         request = self.next_request()
         self._open[request] = _Entry("execute", order.operation.transition_key, order.operation)

@@ -11,10 +11,10 @@ from crmd.member.dialer import Dialer
 from crmd.outbox import Outbox
 from crmd.peer_messages import Reached, TryToReach
 from crmd.remote_messages import SILENCE_MIN_MS, Here, Knock
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 
-PING_TIMER = Timer(Whose.REMOTE, "ping")
+PING_TIMER = Timer(TimerOwner.REMOTE, "ping")
 
 
 @dataclass(slots=True)
@@ -32,7 +32,7 @@ class Pings:
         self._numbers = numbers
         self._open: dict[str, _Ping] = {}
 
-    def asked(self, question: TryToReach, now: Milliseconds) -> None:
+    def start(self, question: TryToReach, now: Milliseconds) -> None:
         """Start or extend a ping at the DC's request."""
         ping = self._open.get(question.node)
         if ping is None:
@@ -41,9 +41,9 @@ class Pings:
             dialer.attempt(Knock(), now + SILENCE_MIN_MS)
         ping.until = max(ping.until, now + question.for_ms)
         ping.askers[question.asker] = None
-        self.go_on(now)
+        self.advance(now)
 
-    def heard(self, event: FromLink | LinkEnded, now: Milliseconds) -> bool:
+    def on_link_event(self, event: FromLink | LinkEnded, now: Milliseconds) -> bool:
         """Handle an event of a link. Return False if the link does not belong to a ping."""
         node = event.link.node
         ping = self._open.get(node)
@@ -52,13 +52,13 @@ class Pings:
         if isinstance(event, FromLink) and isinstance(event.message, Here):
             self._open.pop(node).dialer.close()
             for asker in ping.askers:
-                self._outbox.say(asker, Reached(node))
+                self._outbox.send(asker, Reached(node))
         else:
             ping.dialer.failed("", now)
-        self.go_on(now)
+        self.advance(now)
         return True
 
-    def go_on(self, now: Milliseconds) -> None:
+    def advance(self, now: Milliseconds) -> None:
         """Retry or abandon the pings that are due, and set PING_TIMER."""
         for node, ping in list(self._open.items()):
             if ping.dialer.due > now:

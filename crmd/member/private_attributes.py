@@ -29,7 +29,7 @@ class PrivateAttributes:
     """
 
     def __init__(self) -> None:
-        self._lives: dict[str, int] = {}
+        self._generations: dict[str, int] = {}
         self._sets: dict[str, PrivateSet] = {}
         self._deleted: dict[tuple[str, str], None] = {}
 
@@ -61,12 +61,12 @@ class PrivateAttributes:
 
     def _keep(self, newer: PrivateSet) -> None:
         staying = dict(newer.values)
-        for name in self.of(newer.node):
+        for name in self.values_for(newer.node):
             if name not in staying:
                 self.note_deleted(newer.node, name)
         self._sets[newer.node] = newer
 
-    def of(self, node: str) -> dict[str, str]:
+    def values_for(self, node: str) -> dict[str, str]:
         """Return a node's private attributes by name."""
         return dict(self._sets[node].values) if node in self._sets else {}
 
@@ -76,22 +76,22 @@ class PrivateAttributes:
 
     def view(self, members: Iterable[Member]) -> None:
         """Update the membership, and drop the attributes of nodes that left, joined or restarted."""
-        self._lives = {member.name: member.generation for member in members}
-        self._sets = {node: each for node, each in self._sets.items() if each.life == self._lives.get(node)}
+        self._generations = {member.name: member.generation for member in members}
+        self._sets = {node: each for node, each in self._sets.items() if each.life == self._generations.get(node)}
 
-    def take(self, sets: Iterable[PrivateSet]) -> tuple[PrivateSet, ...]:
+    def merge(self, sets: Iterable[PrivateSet]) -> tuple[PrivateSet, ...]:
         """Store and return the attribute sets that are newer than the local copies."""
         newer = []
         for each in sets:
             known = self._sets.get(each.node)
-            if each.life == self._lives.get(each.node) and (known is None or known.version < each.version):
+            if each.life == self._generations.get(each.node) and (known is None or known.version < each.version):
                 self._keep(each)
                 newer.append(each)
         return tuple(newer)
 
     def put(self, node: str, values: Mapping[str, str], term: Term, *counted: tuple[str, int]) -> PrivateSet:
         """Store and return the next version of a node's attributes."""
-        known = self._sets.get(node) or PrivateSet(node, self._lives.get(node), (0, 0, 0))
+        known = self._sets.get(node) or PrivateSet(node, self._generations.get(node), (0, 0, 0))
         view, round_ = max(known.version[:2], (term.view, term.round))
         version = (view, round_, known.version[2] + 1)
         made = PrivateSet(node, known.life, version, tuple(values.items()), (*known.counted, *counted)[-COUNTED_MAX:])
@@ -99,7 +99,7 @@ class PrivateAttributes:
         return made
 
 
-def excess(node: str, present: Mapping[str, str], name: str, value: str | None) -> str:
+def limit_error(node: str, present: Mapping[str, str], name: str, value: str | None) -> str:
     """Return an error message if setting an attribute would exceed the node's limits, or an empty string."""
     if value is None:
         return ""

@@ -15,11 +15,11 @@ from typing import Never
 from crmd.events import ToExecutor
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import ResultKey, Results, result_key
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc.units import Milliseconds
 from lrmd.messages import Acknowledge, Finished
 
-RESEND_TIMER = Timer(Whose.RECORDER, "resend")
+RESEND_TIMER = Timer(TimerOwner.RECORDER, "resend")
 
 
 class Recorder:

@@ -10,17 +10,17 @@ from __future__ import annotations
 import msgspec
 
 from crmd.events import ToHeartbeat
-from crmd.member.open_orders import OpenOrders
+from crmd.member.open_orders import ExecutorRequests
 from crmd.outbox import Outbox
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Reset
 from ipc.digits import is_number
 from lrmd.actions import announces_migration
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OrderStamp, ResourceTable
 from pengine.graph import MAY_ARRIVE_FROM
 
-LEAVE_TIMER = Timer(Whose.LEAVING, "wish")
-LOCAL_STOP_TIMER = Timer(Whose.LEAVING, "view")
+LEAVE_TIMER = Timer(TimerOwner.LEAVING, "wish")
+LOCAL_STOP_TIMER = Timer(TimerOwner.LEAVING, "view")
 DEFAULT_STOP_TIMEOUT_MS = 60_000
 LOCAL_STOP_KEY = "0:0:0:stopped-by-its-own-node"
 """The transition key of a local stop. It must give the expected exit code, or the scheduler would see a failure."""
@@ -71,7 +71,7 @@ class ActiveResources:
         order += [state.resource for state in table.resources if state.unknown and state.resource not in order]
         self._operations = {name: newest[name] for name in order if name in newest}
 
-    def ordered(self, operation: Operation) -> None:
+    def requested(self, operation: Operation) -> None:
         """Mark a resource as active before an operation that may activate it."""
         if operation.action in ("start", "promote", "migrate_from") and operation.resource not in self._operations:
             self._operations[operation.resource] = operation
@@ -171,7 +171,7 @@ class LocalStop:
     """Stops all local resources one at a time, in reverse start order."""
 
     def __init__(
-        self, outbox: Outbox[EverythingStopped], node: str, resources: ActiveResources, open_orders: OpenOrders
+        self, outbox: Outbox[EverythingStopped], node: str, resources: ActiveResources, open_orders: ExecutorRequests
     ) -> None:
         self._outbox = outbox
         self._stamp = local_stamp(node)
@@ -228,21 +228,21 @@ class LocalStop:
         """Continue after a stop has finished. `ActiveResources` must already have processed the result."""
         operation = result.operation
         if self._active and operation.resource == self._current and operation.action == "stop":
-            self._over(failed=self._current in self._resources.names())
+            self._finish_current(failed=self._current in self._resources.names())
 
     def refused(self, resource: str) -> None:
         """Treat a stop that lrmd rejected as failed, and continue."""
         if self._active and resource == self._current:
             self._refused.add(resource)
-            self._over(failed=True)
+            self._finish_current(failed=True)
 
-    def _over(self, *, failed: bool) -> None:
+    def _finish_current(self, *, failed: bool) -> None:
         if failed:
             self._failed.append(self._current)
         self._current = ""
         self._advance()
 
-    def again(self) -> None:
+    def retry(self) -> None:
         """Request the current stop again, because a restarted lrmd may have lost it."""
         self._current = ""
         self._advance()

@@ -227,12 +227,12 @@ class CibView:
         requests = [*live_migrations.ended_by(self, name, result), *self._enter(name, result, record)]
         if result.operation.interval_ms and status.failed(record):
             # A failure goes into the last-failure entry, so the operation's own entry would stay pending.
-            requests += self.delete_under_way(name, resource, result.operation.transition_key)
+            requests += self.delete_pending(name, resource, result.operation.transition_key)
         if result.operation.action in CHANGES_STATE:
-            return [*self._silenced(name, resource), *requests]
+            return [*self._delete_pending_monitors(name, resource), *requests]
         return requests
 
-    def _silenced(self, name: str, resource: str) -> list[Request]:
+    def _delete_pending_monitors(self, name: str, resource: str) -> list[Request]:
         """Return the requests that delete pending monitors, which a change of the resource's state has cancelled."""
         silenced = [
             entry.entry
@@ -241,7 +241,7 @@ class CibView:
         ]
         return [status.delete_history_entry(self.id_of(name), resource, entry) for entry in silenced]
 
-    def under_way(self, name: str, resource: str, transition_key: str) -> HistoryEntryView | None:
+    def pending_entry(self, name: str, resource: str, transition_key: str) -> HistoryEntryView | None:
         """Return the pending history entry of the operation with this transition key, or None."""
         return next(
             (
@@ -252,19 +252,19 @@ class CibView:
             None,
         )
 
-    def delete_under_way(self, name: str, resource: str, transition_key: str) -> list[Request]:
+    def delete_pending(self, name: str, resource: str, transition_key: str) -> list[Request]:
         """Return the requests that delete the pending entry of an operation that ended without a result.
 
         For a non-recurring operation the outcome is unknown, so the whole history is erased and the resource is probed.
         """
-        entry = self.under_way(name, resource, transition_key)
+        entry = self.pending_entry(name, resource, transition_key)
         if entry is None:
             return []
         if not entry.interval_ms:
             return self.erase_for_probe(name, resource)
         return [status.delete_history_entry(self.id_of(name), resource, entry.entry)]
 
-    def record_under_way(self, name: str, operation: Operation, since: int) -> list[Request]:
+    def record_pending(self, name: str, operation: Operation, since: int) -> list[Request]:
         """Return the requests that record an operation as pending since the Unix time `since`."""
         none_yet = Finished(
             0, -1, operation, None, status.PENDING_RC, OperationStatus.PENDING, "", "", since, since, 0, 0
@@ -399,7 +399,7 @@ class CibView:
         """Delete fail counts and last failures on a node."""
         return self.delete_transient(name, failures_of(self.transient(name), resource, operation, interval_ms))
 
-    def ask_to_leave(self, name: str) -> list[Request]:
+    def request_shutdown(self, name: str) -> list[Request]:
         """Return the request that sets a node's `shutdown` attribute, keeping any existing timestamp.
 
         It is written even if it is already set, because an earlier request in the same write may replace the node's
@@ -434,13 +434,13 @@ class CibView:
             for mark in sorted(_MARKS & marked[name].attributes.keys())
         ]
 
-    def take_settings(self, settings: ClusterSettings) -> None:
+    def apply_settings(self, settings: ClusterSettings) -> None:
         """Store the cluster stack's type and node IDs."""
-        self.engine, self.numbers.of_ring = settings.engine, dict(settings.node_ids)
+        self.engine, self.numbers.corosync_ids = settings.engine, dict(settings.node_ids)
 
-    def give_numbers(self, members: Iterable[str]) -> None:
+    def assign_node_ids(self, members: Iterable[str]) -> None:
         """Assign numeric IDs to the voters and the given members that have no ID yet."""
-        self.numbers.give(self.document, (*self.voters, *members))
+        self.numbers.assign(self.document, (*self.voters, *members))
 
     def missing_nodes(self) -> list[Request]:
         """Return the requests that add the missing voters to the configuration."""
@@ -546,7 +546,7 @@ class CibView:
             status.delete_transient_attributes(node_id),
         ]
 
-    def takes_histories_along(self, name: str) -> bool:
+    def has_migration_targets_to_probe(self, name: str) -> bool:
         """Return whether `fenced` also erases histories on the targets of the node's live migrations."""
         return bool(live_migrations.lost_with(self, name))
 

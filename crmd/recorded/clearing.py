@@ -14,7 +14,7 @@ from cib.values.attribute_names import base_name, scores_of
 from crmd.recorded.cib_view import CibView
 
 
-def forget_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
+def clear_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
     """Return the requests that delete a resource's last failure from a node's history.
 
     If a monitor failed and no recovery followed, the whole history is erased so that the resource is probed. The
@@ -34,7 +34,7 @@ def forget_last_failure(cib: CibView, node: str, resource: str) -> list[Request]
     return requests
 
 
-def forget_resource(cib: CibView, node: str, resource: str) -> list[Request]:
+def delete_resource_state(cib: CibView, node: str, resource: str) -> list[Request]:
     """Return the requests that delete a resource's history on a node.
 
     For a deleted resource, they also delete the fail counts and promotion scores, which a new resource with the same

@@ -15,7 +15,7 @@ CONNECTION = AgentName("ocf", "pacemaker", "remote")
 CONNECTS = ("start", "migrate_from")
 
 
-class News(Enum):
+class ConnectionEnd(Enum):
     """The reason why a member's connection to a remote node ended or could not be established."""
 
     RELEASED = "released"
@@ -32,23 +32,23 @@ class News(Enum):
     """The node was not up, and the machine at its address does not belong to this cluster."""
 
 
-class Told(NamedTuple):
+class ConnectionOutcome(NamedTuple):
     """The reason why a connection ended, and the members that can still reach the remote node."""
 
-    news: News
+    news: ConnectionEnd
     reached_by: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return " ".join((self.news.value, *self.reached_by))
 
 
-_BY_WORD = {each.value: each for each in News}
+_BY_WORD = {each.value: each for each in ConnectionEnd}
 
 
-def told_by(result: Finished) -> Told | None:
+def connection_outcome(result: Finished) -> ConnectionOutcome | None:
     """Parse the reason why a connection ended from an operation result, or return None."""
     word, *members = result.output.split(" ")
-    return Told(_BY_WORD[word], tuple(members)) if word in _BY_WORD else None
+    return ConnectionOutcome(_BY_WORD[word], tuple(members)) if word in _BY_WORD else None
 
 
 def is_of_guest(operation: Operation) -> bool:

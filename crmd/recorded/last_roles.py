@@ -15,7 +15,7 @@ from cib.status import HistoryResource, is_recorded_failure, record_last_role
 from cib.typed.status_view import history_attributes, recorded_agent, resource_history
 from crmd.recorded.connection_results import CONNECTION
 from crmd.recorded.result_places import may_run
-from lrmd.actions import BEGINS, STONITH, may_be_active
+from lrmd.actions import ACTIVATING, STONITH, may_be_active
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus, ResourceState, ResourceTable, outer_name
 
 _STARTED, _PROMOTED = "Started", "Promoted"
@@ -40,7 +40,7 @@ def after_lost(document: Document, node_id: str, operation: Operation) -> list[R
     if operation.agent == CONNECTION:
         return []
     role = _PROMOTED if operation.action == "promote" else _recorded_role(document, node_id, operation.resource)
-    if role is None and operation.action in BEGINS:
+    if role is None and operation.action in ACTIVATING:
         role = _STARTED
     return _keep(document, node_id, operation.resource, operation.agent, role)
 

@@ -118,7 +118,7 @@ def activations(graph: Graph, cluster_size: int) -> list[Action]:
     ]
 
 
-def sentence(withheld: tuple[Withheld, ...]) -> str:
+def withheld_notice(withheld: tuple[Withheld, ...]) -> str:
     """Return the status notice for resources that are blocked by a left-running mark."""
     by_node: dict[str, list[str]] = {}
     for each in withheld:

@@ -71,7 +71,7 @@ def _may_be_target(history: Sequence[HistoryEntryView]) -> bool:
     This spares an ordinary stop the search through hundreds of remote nodes. If that leaves a migration in doubt, the
     scheduler checks the node again, and its history then says that the resource is stopped.
     """
-    return any(each.migrate_source or _says_stopped(each) for each in history)
+    return any(each.migrate_source or _shows_stopped(each) for each in history)
 
 
 def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[Request]:
@@ -80,11 +80,11 @@ def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[
     """
     requests: list[Request] = []
     for entry in before:
-        if entry.operation == _ARRIVAL and _went_well(entry):
+        if entry.operation == _ARRIVAL and _succeeded(entry):
             requests.append(_delete(cib, node, entry))
         elif entry.operation == _DEPARTURE and entry.migrate_target:
             there = cib.history(entry.migrate_target, entry.resource)
-            if any(each.operation == _ARRIVAL and _of_one_decision(each, entry) for each in there):
+            if any(each.operation == _ARRIVAL and _same_transition(each, entry) for each in there):
                 requests.append(_end_departure(cib, node, entry))
     return requests
 
@@ -116,7 +116,7 @@ def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
     premature.
     """
     departures = [entry for entry in cib.history(source, resource) if entry.operation == _DEPARTURE]
-    return [request for entry in departures for request in _doubt(cib, entry.migrate_target, entry.resource)]
+    return [request for entry in departures for request in _force_probe(cib, entry.migrate_target, entry.resource)]
 
 
 def left_out(cib: Histories, result: Finished) -> list[Request]:
@@ -127,16 +127,16 @@ def left_out(cib: Histories, result: Finished) -> list[Request]:
     operation = result.operation
     if operation.action != _DEPARTURE:
         return []
-    return _doubt(cib, operation.meta.get(f"{META}migrate_target", ""), operation.resource)
+    return _force_probe(cib, operation.meta.get(f"{META}migrate_target", ""), operation.resource)
 
 
-def _doubt(cib: Histories, target: str, resource: str) -> list[Request]:
+def _force_probe(cib: Histories, target: str, resource: str) -> list[Request]:
     """Return the request that forces a probe on a target whose history shows the resource as simply stopped."""
     if target not in _hosts(cib):
         return []
     single = [each for each in cib.history(target, resource) if not each.interval_ms]
     last = max(single, key=lambda each: each.call_id, default=None)
-    if last is None or not _says_stopped(last) or may_arrive(single):
+    if last is None or not _shows_stopped(last) or may_arrive(single):
         return []
     return [status.delete_history(cib.id_of(target), resource)]
 
@@ -147,10 +147,10 @@ def may_arrive(history: Sequence[HistoryEntryView]) -> bool:
     That operation is a migration announcement, or a stop that could not wait for the source.
     """
     last = max((each for each in history if not each.interval_ms), key=lambda each: each.call_id, default=None)
-    return last is not None and bool(last.migrate_source) and _says_stopped(last)
+    return last is not None and bool(last.migrate_source) and _shows_stopped(last)
 
 
-def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
+def without_finished_migrations(results: Sequence[Finished]) -> tuple[Finished, ...]:
     """Return an executor's results for one resource, oldest first, without the migrations that a later stop ended.
 
     A `migrate_to` is dropped only if it was announced, because its target's history then records the outcome.
@@ -182,7 +182,7 @@ def _hosts(cib: Histories) -> tuple[str, ...]:
 
 def _end_departure(cib: Histories, source: str, entry: HistoryEntryView) -> Request:
     deletion = _delete(cib, source, entry)
-    if _went_well(entry):
+    if _succeeded(entry):
         return deletion
     without_target = status.tag("lrm_rsc_op", [("id", entry.entry), ("migrate_target", "")])
     return Request("modify", xpath=deletion.xpath, xml=f"{without_target}/>".encode())
@@ -192,16 +192,16 @@ def _delete(cib: Histories, node: str, entry: HistoryEntryView) -> Request:
     return status.delete_history_entry(cib.id_of(node), entry.resource, entry.entry)
 
 
-def _of_one_decision(one: HistoryEntryView, other: HistoryEntryView) -> bool:
+def _same_transition(one: HistoryEntryView, other: HistoryEntryView) -> bool:
     first, second = TransitionKey.parse(one.transition_key), TransitionKey.parse(other.transition_key)
     return (
         first is not None and second is not None and (first.uuid, first.transition) == (second.uuid, second.transition)
     )
 
 
-def _went_well(entry: HistoryEntryView) -> bool:
+def _succeeded(entry: HistoryEntryView) -> bool:
     return entry.status == OperationStatus.DONE and entry.rc == OcfExit.OK
 
 
-def _says_stopped(entry: HistoryEntryView) -> bool:
-    return _went_well(entry) if entry.operation == "stop" else entry.rc == OcfExit.NOT_RUNNING
+def _shows_stopped(entry: HistoryEntryView) -> bool:
+    return _succeeded(entry) if entry.operation == "stop" else entry.rc == OcfExit.NOT_RUNNING

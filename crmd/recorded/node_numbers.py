@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from cib.configuration import LAST_NODE_ID, highest_node_number, kept_node_number, known_node_id
+from cib.configuration import LAST_NODE_ID, highest_node_number, known_node_id, recorded_node_number
 from cib.document import Document
 from cib.requests import Request
 from cib.settings import set_property
@@ -21,30 +21,30 @@ class NodeNumbers:
     def __init__(self) -> None:
         self._highest = 0
         self._given: dict[str, str] = {}
-        self.of_ring: Mapping[str, int] = {}
+        self.corosync_ids: Mapping[str, int] = {}
         """The node IDs in Corosync's node list."""
 
-    def look(self, document: Document) -> None:
+    def observe(self, document: Document) -> None:
         """Update the highest known ID from the configuration."""
         self._highest = max(self._highest, highest_node_number(document))
 
-    def give(self, document: Document, names: Iterable[str]) -> None:
+    def assign(self, document: Document, names: Iterable[str]) -> None:
         """Assign an ID to each of these nodes that has none."""
-        self.look(document)
+        self.observe(document)
         for name in names:
             if known_node_id(document, name) is None and name not in self._given:
                 self._given[name] = self._from_ring(document, name) or self._next()
 
     def _from_ring(self, document: Document, name: str) -> str:
         """Return the node's Corosync ID, or an empty string if it has none or another node already uses that ID."""
-        number = self.of_ring.get(name)
+        number = self.corosync_ids.get(name)
         if number is None or str(number) in self._given.values():
             return ""
         paths = (f"/cib/configuration/nodes/node[@id='{number}']", f"/cib/status/node_state[@id='{number}']")
         return "" if any(document.find(path) is not None for path in paths) else str(number)
 
     def _next(self) -> str:
-        self._highest = max((self._highest, *self.of_ring.values())) + 1
+        self._highest = max((self._highest, *self.corosync_ids.values())) + 1
         return str(self._highest)
 
     def id_of(self, document: Document, name: str) -> str:
@@ -57,7 +57,7 @@ class NodeNumbers:
 
     def to_keep(self, document: Document) -> list[Request]:
         """Return the request that stores the highest ID in the configuration, if the stored value is lower."""
-        self.look(document)
-        if self._highest <= kept_node_number(document):
+        self.observe(document)
+        if self._highest <= recorded_node_number(document):
             return []
         return [set_property(LAST_NODE_ID, str(self._highest))]

@@ -86,7 +86,7 @@ def waits_for_result(action: Action) -> bool:
     return not is_true(meta(action, "op_no_wait")) or action.task == "do_shutdown"
 
 
-def leaves_unwatched(graph: Graph) -> bool:
+def leaves_unmonitored(graph: Graph) -> bool:
     """Return whether a graph demotes and promotes an instance (on-fail=demote) without restarting its monitors."""
     tasks: dict[tuple[str, str | None], set[str]] = {}
     for synapse in graph.synapses:

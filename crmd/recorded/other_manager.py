@@ -27,7 +27,7 @@ def marked(nodes: Iterable[ConfiguredNode]) -> dict[str, dict[str, str]]:
     return {node.uname: from_text(node.attributes[OTHER_MANAGER]) for node in nodes if OTHER_MANAGER in node.attributes}
 
 
-def noted(mark: Mapping[str, str]) -> dict[str, str]:
+def saved_attributes(mark: Mapping[str, str]) -> dict[str, str]:
     """Return the node attributes saved in a mark, without the mark's own metadata."""
     return {name: value for name, value in mark.items() if name not in (LIFE, ENGINE)}
 
@@ -37,12 +37,14 @@ def is_about_to_go(mark: Mapping[str, str], generation: int) -> bool:
     return mark.get(LIFE) == str(generation)
 
 
-def looks_only(graph: Graph) -> Graph:
+def probes_only(graph: Graph) -> Graph:
     """Return the graph with only the probes and node shutdowns that depend on no other action."""
-    return without(graph, {action.id for synapse in graph.synapses for action in synapse.actions if not _looks(action)})
+    return without(
+        graph, {action.id for synapse in graph.synapses for action in synapse.actions if not _is_passive(action)}
+    )
 
 
-def sentence(marks: Mapping[str, Mapping[str, str]]) -> str:
+def passive_notice(marks: Mapping[str, Mapping[str, str]]) -> str:
     """Return the status notice that explains why the cluster is passive."""
     listed = ", ".join(sorted(marks))
     if all(ENGINE in mark for mark in marks.values()):
@@ -59,6 +61,6 @@ def sentence(marks: Mapping[str, Mapping[str, str]]) -> str:
     )
 
 
-def _looks(action: Action) -> bool:
+def _is_passive(action: Action) -> bool:
     is_probe = action.task == "monitor" and action.task_key.endswith("_monitor_0")
     return is_probe or action.kind == PSEUDO_EVENT or action.task == "do_shutdown"

@@ -47,7 +47,7 @@ def joined(cib: CibView, name: str, life: int, *, stopping: bool, runs_resources
         if attributes and not state.in_maintenance and not (state.in_ccm and runs_resources):
             requests.append(status.delete_transient_attributes(name))
     if stopping:
-        return [*requests, *cib.ask_to_leave(name)]
+        return [*requests, *cib.request_shutdown(name)]
     return [*requests, *cib.delete_transient(name, attributes.keys() & {SHUTDOWN})]
 
 
@@ -139,7 +139,7 @@ def unused(name: str, why: str) -> list[Request]:
     return [status.update_remote_state(name, absent=why)]
 
 
-def back(cib: CibView, name: str) -> list[Request]:
+def clear_absence(cib: CibView, name: str) -> list[Request]:
     """Return the request that clears a remote node's absence, so that the cluster connects to it again."""
     return [status.update_remote_state(name, absent="")] if state_of(cib, name).absent else []
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cib.typed.status_view import HistoryEntryView
-from crmd.recorded.live_migrations import without_past_journeys
+from crmd.recorded.live_migrations import without_finished_migrations
 from lrmd.actions import is_expected
 from lrmd.messages import Finished, OcfExit, ResourceState, ResourceTable
 
@@ -20,10 +20,10 @@ NOT_KEPT = ("notify", "meta-data", "validate-all")
 def kept(state: ResourceState) -> tuple[Finished, ...]:
     """Return the executor's results for a resource that belong in the CIB, oldest first."""
     results = (result for result in state.history if result.operation.action not in NOT_KEPT)
-    return without_past_journeys(sorted(results, key=lambda result: result.call_id))
+    return without_finished_migrations(sorted(results, key=lambda result: result.call_id))
 
 
-def call_place(result: Finished) -> Place:
+def history_slot(result: Finished) -> Place:
     """Return the history slot of a result."""
     operation = result.operation
     return (operation.resource, operation.action if operation.interval_ms else "", operation.interval_ms)
@@ -34,7 +34,7 @@ def newest_calls(table: ResourceTable | None) -> dict[Place, int]:
     newest: dict[Place, int] = {}
     for state in table.resources if table is not None else ():
         for result in kept(state):
-            place = call_place(result)
+            place = history_slot(result)
             newest[place] = max(newest.get(place, 0), result.call_id)
     return newest
 
@@ -56,11 +56,13 @@ def unknown_resources(table: ResourceTable | None) -> set[str]:
 
 def single_results(table: ResourceTable) -> set[str]:
     """Return the resources that have a known state and a non-recurring result in an executor's table."""
-    known = {call_place(result)[0] for state in table.resources for result in kept(state) if not call_place(result)[2]}
+    known = {
+        history_slot(result)[0] for state in table.resources for result in kept(state) if not history_slot(result)[2]
+    }
     return known - unknown_resources(table)
 
 
-def with_a_place(results: tuple[Finished, ...], has_single: Callable[[str], bool]) -> tuple[Finished, ...]:
+def recordable_results(results: tuple[Finished, ...], has_single: Callable[[str], bool]) -> tuple[Finished, ...]:
     """Return the results in a batch that may be written to the history.
 
     A recurring result is written only if the history also has a non-recurring one, which `has_single` checks. Otherwise

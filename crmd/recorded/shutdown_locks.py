@@ -36,7 +36,7 @@ def after_result(cib: CibView, node: str, result: Finished) -> list[Request]:
     return [record_shutdown_lock(cib.id_of(node), _resource(operation), since)] if since else []
 
 
-def while_under_way(cib: CibView, node: str, operation: Operation) -> list[Request]:
+def while_pending(cib: CibView, node: str, operation: Operation) -> list[Request]:
     """Return the request that clears a resource's lock when its start is recorded as pending."""
     return _ended(cib, node, operation) if operation.action == "start" else []
 

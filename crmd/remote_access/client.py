@@ -77,14 +77,14 @@ def log_in() -> ssl.SSLSocket:
     except OSError as error:
         raise NotConnected(lost(error.strerror or str(error))) from error
     try:
-        _say_who(FramedSocket(secured))
+        _authenticate(FramedSocket(secured))
     except BaseException:
         secured.close()
         raise
     return secured
 
 
-def _say_who(connection: FramedSocket) -> None:
+def _authenticate(connection: FramedSocket) -> None:
     """Send the credentials and wait for the reply. Raise `ClientError` if the login fails."""
     user = os.environ.get("CIB_user", "")  # noqa: SIM112
     password = ""

@@ -23,7 +23,7 @@ from crmd.remote_access.limits import AddressLimits, block_of
 from crmd.remote_access.session import Authenticated, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
 from crmd.remote_access.users import RemoteUsers
 from ipc import exit_codes
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.directories import NodeDirectories
 from ipc.frames import FrameTooLarge
 from ipc.note import Level, Note
@@ -34,7 +34,7 @@ ADDRESS_VARIABLE = "PACEKEEPER_REMOTE_ADDRESS"
 """The variable that sets the listening address. The default is all addresses."""
 LOGIN_S = 10.0
 """The time allowed for the TLS handshake and the login together."""
-LOOK_AGAIN_S = 2.0
+RECHECK_S = 2.0
 """The interval for checking the files for changes, and for retrying a port that is in use."""
 QUIET_AFTER_S = 60
 """The idle time before TCP keepalive probes begin."""
@@ -49,7 +49,7 @@ class RemoteListener:
         self._directories = directories
         self._address = address
         self._log = log
-        self._notes = CountedNotes(log.note)
+        self._notes = RateLimitedLog(log.note)
         self._limits = AddressLimits()
         self._check = PasswordCheck(os.urandom(32))
         self._context: ssl.SSLContext | None = None
@@ -62,18 +62,18 @@ class RemoteListener:
     async def run(self) -> None:
         """Accept clients whenever the certificates are valid and the port is available, until cancelled."""
         while True:
-            self._look_at_files()
+            self._reload_files()
             listener = self._listen() if self._context is not None else None
             if listener is not None:
                 with listener:
                     accepting = asyncio.create_task(self._accept(listener))
                     try:
                         while self._context is not None:
-                            await asyncio.sleep(LOOK_AGAIN_S)
-                            self._look_at_files()
+                            await asyncio.sleep(RECHECK_S)
+                            self._reload_files()
                     finally:
                         accepting.cancel()
-            await asyncio.sleep(LOOK_AGAIN_S)
+            await asyncio.sleep(RECHECK_S)
 
     def _listen(self) -> socket.socket | None:
         host, port = self._address
@@ -84,14 +84,14 @@ class RemoteListener:
             else:
                 listener = socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
         except (OSError, OverflowError) as error:
-            self._say_trouble(f"cannot listen on port {port}: {error}")
+            self._log_error(f"cannot listen on port {port}: {error}")
             return None
         listener.setblocking(False)
         self._trouble = ""
         self._note("notice", "remote.open", f"listening for remote clients on port {port}")
         return listener
 
-    def _look_at_files(self) -> None:
+    def _reload_files(self) -> None:
         """Reload changed certificates and users, and disconnect clients whose credentials are no longer valid."""
         directory = self._directories.remote
         now = stamp(directory)
@@ -102,7 +102,7 @@ class RemoteListener:
             self._context, self._users = server_context(directory), users_of(directory)
         except UnusableFile as error:
             self._context, self._users = None, RemoteUsers({}, {})
-            self._say_trouble(str(error))
+            self._log_error(str(error))
         if self._users.wrong_lines:
             lines = ", ".join(map(str, self._users.wrong_lines))
             self._note("warning", "remote.users", f"{directory / USERS}: ignoring invalid lines: {lines}")
@@ -130,14 +130,14 @@ class RemoteListener:
 
     async def _serve(self, accepted: socket.socket, address: str) -> None:
         """Serve one connection: apply the limits, authenticate the client and relay its requests."""
-        self._look_at_files()  # Let a newly added user log in without waiting for the next check.
+        self._reload_files()  # Let a newly added user log in without waiting for the next check.
         block, context = block_of(address), self._context
         reason = self._limits.connects(block) if context is not None else "the port is being closed"
         if context is None or reason:
             self._note("info", "remote.turned_away", f"rejected a connection from {address}: {reason}")
             accepted.close()
             return
-        _notice_death(accepted)
+        _enable_keepalive(accepted)
         outside: Streams | None = None
         known: Authenticated | None = None
         try:
@@ -164,7 +164,7 @@ class RemoteListener:
             outside.writer.close()
             fields: dict[str, str | int | bool] = {"user": known.user, "address": address, "program": known.program}
             text = f"rejected a connection by {known.user} from {address}: {reason}"
-            self._notes.tell(known.user, Note("warning", "remote.no_room", text, fields))
+            self._notes.log(known.user, Note("warning", "remote.no_room", text, fields))
         else:
             await self._serve_known(outside, known, address)
 
@@ -180,7 +180,7 @@ class RemoteListener:
             self._limits.logged_out(known.user)
             outside.writer.close()
 
-    def _say_trouble(self, text: str) -> None:
+    def _log_error(self, text: str) -> None:
         """Log why remote clients cannot connect, unless the same error was just logged."""
         if text != self._trouble:
             self._note("error", "remote.closed", f"remote clients cannot connect: {text}")
@@ -190,7 +190,7 @@ class RemoteListener:
         self._log.note(Note(level, event, text))
 
 
-def _notice_death(accepted: socket.socket) -> None:
+def _enable_keepalive(accepted: socket.socket) -> None:
     """Enable TCP keepalives, so that the kernel closes the connection to a dead peer."""
     accepted.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, QUIET_AFTER_S)

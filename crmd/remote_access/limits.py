@@ -8,14 +8,14 @@ from ipaddress import IPv4Address, ip_address, ip_network
 from ipc.units import Milliseconds
 
 CONNECTIONS_MAX = 256
-"""The total connection limit. Ordinary users cannot take the last `STRANGERS_MAX` connections."""
+"""The total connection limit. Ordinary users cannot take the last `UNAUTHENTICATED_MAX` connections."""
 OF_ONE_USER_MAX = 32
 """The connection limit per authenticated user. It does not apply to hacluster."""
 EXEMPT = ("", "root", "hacluster")
 """A copy of `cib.access.lists.EXEMPT`, because importing it would load the XML library."""
-STRANGERS_MAX = 64
+UNAUTHENTICATED_MAX = 64
 """The total limit on unauthenticated connections."""
-STRANGERS_OF_ONE_MAX = 8
+UNAUTHENTICATED_PER_ADDRESS_MAX = 8
 WRONG_MAX = 5
 """The number of consecutive failed logins after which an address is temporarily locked out."""
 WAIT_MS = 60_000
@@ -40,9 +40,9 @@ class AddressLimits:
     def connects(self, address: str) -> str:
         """Count a new unauthenticated connection, or return the reason for rejecting it."""
         strangers = self._strangers.total()
-        if strangers >= STRANGERS_MAX or self._known.total() + strangers >= CONNECTIONS_MAX:
+        if strangers >= UNAUTHENTICATED_MAX or self._known.total() + strangers >= CONNECTIONS_MAX:
             return "too many connections"
-        if self._strangers[address] >= STRANGERS_OF_ONE_MAX:
+        if self._strangers[address] >= UNAUTHENTICATED_PER_ADDRESS_MAX:
             return "too many unauthenticated connections from this address"
         self._strangers[address] += 1
         return ""
@@ -60,7 +60,7 @@ class AddressLimits:
             count, limited = self._known[user], sum(self._known[one] for one in self._known if one not in EXEMPT)
             if count >= OF_ONE_USER_MAX:
                 return f"this user has reached the limit of {count} connections"
-            if limited >= CONNECTIONS_MAX - STRANGERS_MAX:
+            if limited >= CONNECTIONS_MAX - UNAUTHENTICATED_MAX:
                 return f"{limited} connections are open, and the rest are reserved for hacluster"
         self._known[user] += 1
         return ""

@@ -47,7 +47,7 @@ class RemotePort:
             if not port:
                 await self._changed.wait()
                 continue
-            if not await self._one_life(port):
+            if not await self._run_process(port):
                 await asyncio.sleep(PAUSE_S)
 
     def _port(self) -> int:
@@ -63,7 +63,7 @@ class RemotePort:
         self._note(Note("error", "remote.port", f"invalid {TLS_PORT} {tls!r}: expected 1 to 65535"))
         return 0
 
-    async def _one_life(self, port: int) -> bool:
+    async def _run_process(self, port: int) -> bool:
         """Run the proxy until the configured port changes. Return False if it exited on its own."""
         life = asyncio.create_task(self._process.run([*self._command, str(port), self._node]))
         changed = asyncio.create_task(self._changed.wait())

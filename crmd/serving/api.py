@@ -20,7 +20,7 @@ from cib.replication.dry_run import WriteConditions
 from cib.requests import Request
 from cib.tree.xml import finder
 from cib.tree.xpath_cost import CostlyExpression, is_costly
-from crmd.asker import Asker, one_line
+from crmd.asker import Requester, one_line
 from crmd.messages import (
     ActFor,
     ApplyCib,
@@ -64,13 +64,13 @@ from crmd.messages import (
 )
 from crmd.serving import audit, dry_runs
 from crmd.serving.disks import DiskReader
-from crmd.serving.fair_turns import FairTurns
-from crmd.serving.listener import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
+from crmd.serving.fair_turns import FairSemaphore
+from crmd.serving.listener import LARGE_BYTES, ClientAcceptor, ToolClient, subject_of, unread_text
 from crmd.serving.machine_channels import MachineChannel
-from crmd.serving.machine_rights import of_machine
+from crmd.serving.machine_rights import authorise_remote_request
 from crmd.serving.masked_cib import MaskedCib
 from crmd.serving.query_process import AT_ONCE, QueryProcesses
-from crmd.serving.quotas import CONNECTIONS_MAX, NoRoom
+from crmd.serving.quotas import CONNECTIONS_MAX, QuotaExceeded
 from crmd.serving.subscription import LocalCib, ReadableCib, Subscription
 from crmd.wire import MalformedClientMessage, decode_request
 from heartbeat.messages import Status
@@ -78,7 +78,7 @@ from ipc import exit_codes, unix
 from ipc.frames import MAX_FRAME_BYTES
 from ipc.limits import MIB, limits_of
 from ipc.note import Note
-from ipc.permissions import Deed, may, those_who_may
+from ipc.permissions import Privilege, describe_permitted_users, may
 
 MAX_OUTSTANDING = 64
 """The maximum number of unanswered requests per connection."""
@@ -109,9 +109,9 @@ class _Open:
     """A request that the core has not answered. It counts against quotas and is audited even if its client is gone."""
 
     counted: str
-    what: audit.Deed
+    what: audit.RequestSummary
     lasting: bool
-    asker: Asker
+    asker: Requester
     client: ToolClient
 
 
@@ -127,7 +127,7 @@ class ClientApi:
     def __init__(
         self,
         replica: LocalCib,
-        ask: Callable[[int, ClientRequest, str, Asker], None],
+        ask: Callable[[int, ClientRequest, str, Requester], None],
         divergences: Callable[[], Awaitable[tuple[Divergence, ...]]],
         defect: Callable[[Exception], None],
         note: Callable[[Note], None] = lambda _: None,
@@ -149,24 +149,24 @@ class ClientApi:
         self._note = note
         self._waiting = waiting
         self._connections_max = connections_max
-        self._reception = Reception(note, connections_max)
+        self._reception = ClientAcceptor(note, connections_max)
         self._clients: dict[int, ToolClient] = {}
         self._open: dict[tuple[int, int], _Open] = {}
         """The unanswered requests by client number and request ID."""
-        self._answering = FairTurns(1)
-        self._passing = FairTurns(1)
-        self._changing = FairTurns(CHANGES_MAX, of_one=CHANGES_OF_ONE_MAX)
-        self._large = FairTurns(LARGE_REQUESTS_MAX, of_one=1)
+        self._answering = FairSemaphore(1)
+        self._passing = FairSemaphore(1)
+        self._changing = FairSemaphore(CHANGES_MAX, of_one=CHANGES_OF_ONE_MAX)
+        self._large = FairSemaphore(LARGE_REQUESTS_MAX, of_one=1)
         self._large_max = limits_of(os.environ).configuration + MIB
         self._disks = DiskReader()
-        self._apart = QueryProcesses()
-        self._apart_turns = FairTurns(AT_ONCE, of_one=1, kept=1)
+        self._query_processes = QueryProcesses()
+        self._query_turns = FairSemaphore(AT_ONCE, of_one=1, kept=1)
         self._state: ClusterState | None = None
 
     async def listen(self, path: Path) -> unix.Listener:
         """Start accepting connections on the Unix socket at `path`."""
         server = await unix.serve(path, self._connected)
-        server.let_wait(self._connections_max)
+        server.set_backlog(self._connections_max)
         return server
 
     def answer(self, client: int, reply: ClientReply) -> None:
@@ -174,7 +174,7 @@ class ClientApi:
         opened = self._open.pop((client, reply.id), None)
         if opened is not None:
             opened.client.shares.answered(opened.counted)
-            self._tell(opened, reply)
+            self._audit(opened, reply)
         it = self._clients.get(client)
         if it is not None:
             it.outstanding.discard(reply.id)
@@ -183,12 +183,12 @@ class ClientApi:
                 reply = it.masked.private_values(reply)
             it.send(reply)
 
-    def _tell(self, opened: _Open, reply: ClientReply) -> None:
+    def _audit(self, opened: _Open, reply: ClientReply) -> None:
         note = audit.ended(opened.what, reply, opened.asker, self._node, lasting=opened.lasting)
         if note is not None and note.event == audit.CHANGED:
             self._note(note)
         elif note is not None:
-            self._reception.tell(opened.client, note, LINES_MAX)
+            self._reception.log_limited(opened.client, note, LINES_MAX)
 
     @property
     def _node(self) -> str:
@@ -235,7 +235,7 @@ class ClientApi:
         self._clients[client.number] = client
         try:
             while (length := await client.connection.announced()) is not None:
-                if not await self._take_next(client, length):
+                if not await self._read_request(client, length):
                     break
                 await client.connection.drain()
                 await asyncio.sleep(0)  # Let other clients run even if this one has more requests.
@@ -249,7 +249,7 @@ class ClientApi:
                 subscription.end()
             client.connection.close()
 
-    async def _take_next(self, client: ToolClient, length: int) -> bool:
+    async def _read_request(self, client: ToolClient, length: int) -> bool:
         """Read and handle a request of the announced length. Return False if the connection must close.
 
         To bound memory, a user's next large request is read only after the previous one has been answered.
@@ -283,26 +283,30 @@ class ClientApi:
             return
         try:
             masked = client.masked
-            allowed = of_machine(request, client.machine, masked.original, client.bundle) if masked else request
+            allowed = (
+                authorise_remote_request(request, client.machine, masked.original, client.bundle) if masked else request
+            )
             if isinstance(allowed, Failed):
                 self._refused(client, request, allowed)
                 client.send(allowed)
             else:
-                await self._take(client, allowed)
+                await self._dispatch(client, allowed)
         except CibError as error:
             failed = Failed(request.id, error.rc, error.text, error.details)
             self._refused(client, request, failed)
             client.send(failed)
-        except NoRoom as error:
+        except QuotaExceeded as error:
             client.send(Failed(request.id, exit_codes.TRY_AGAIN, str(error)))
 
     def _refused(self, client: ToolClient, request: ClientRequest, failed: Failed) -> None:
-        what = audit.deed(request)
+        what = audit.summarise(request)
         note = audit.ended(what, failed, client.asker, self._node, lasting=False)
         if note is not None:
-            self._reception.tell(client, note, LINES_MAX if what.text else 1)  # Refused queries are often repeated.
+            self._reception.log_limited(
+                client, note, LINES_MAX if what.text else 1
+            )  # Refused queries are often repeated.
 
-    async def _take(self, client: ToolClient, request: ClientRequest) -> None:
+    async def _dispatch(self, client: ToolClient, request: ClientRequest) -> None:
         match request:
             case QueryCib():
                 await self._answer_query(client, request, await _acting(client, request.user))
@@ -330,9 +334,9 @@ class ClientApi:
             case QueryPrivate():
                 await self._hand_over(client, request, request.user)
             case ChangeFiles():
-                await self._for_root(client, request, Deed.CHANGE_FILES, "change ha.cf and authkeys")
+                await self._for_root(client, request, Privilege.CHANGE_FILES, "change ha.cf and authkeys")
             case RunCommand() | ReadOutput() | LookAround():
-                await self._for_root(client, request, Deed.RUN_COMMANDS, "run commands on cluster nodes")
+                await self._for_root(client, request, Privilege.RUN_COMMANDS, "run commands on cluster nodes")
             case AskOutline():
                 client.send(Outline(request.id, "") if self._hides_from(client) else self._outline(request))
             case ReadIncidents() if self._hides_from(client):
@@ -387,11 +391,13 @@ class ClientApi:
         client.machine, client.masked = client.machine or self._node, self._masked
         client.bundle = client.bundle or request.node
 
-    async def _for_root(self, client: ToolClient, request: ClientRequest, deed: Deed, words: str) -> None:
+    async def _for_root(self, client: ToolClient, request: ClientRequest, deed: Privilege, words: str) -> None:
         if not client.remote and may(client.connection.who, deed):
             await self._hand_over(client, request)
         else:
-            self._refuse(client, request, f"only {those_who_may(deed)} may {words}, and only from a cluster node")
+            self._refuse(
+                client, request, f"only {describe_permitted_users(deed)} may {words}, and only from a cluster node"
+            )
 
     def _refuse(self, client: ToolClient, request: ClientRequest, text: str) -> None:
         failed = Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
@@ -418,11 +424,11 @@ class ClientApi:
         user = await _acting(client, request.user)
         if self._hides_from(client):
             # A user who may edit the ACLs could otherwise read hidden values without leaving a trace.
-            self._reception.tell(client, audit.tried(real, client.asker, self._node), LINES_MAX)
-        async with self._apart_turns.turn(client.seat.who, trusted=client.seat.trusted):
+            self._reception.log_limited(client, audit.tried(real, client.asker, self._node), LINES_MAX)
+        async with self._query_turns.turn(client.seat.who, trusted=client.seat.trusted):
             await _until_read(client)
             job = dry_runs.DryRun(request, user, self._write_conditions())
-            client.send(dry_runs.answer(job) if job.is_small else await self._apart.dry_run(job))
+            client.send(dry_runs.answer(job) if job.is_small else await self._query_processes.dry_run(job))
 
     async def _answer_query(self, client: ToolClient, request: QueryCib, user: str) -> None:
         query, cib = _query_of(request), client.masked or self._replica
@@ -433,8 +439,8 @@ class ClientApi:
             await self._send_content(client, request.id, lambda: cib.read(query, user))
         except CostlyExpression:
             # The expensive XPath is either in the query or in an ACL.
-            async with self._apart_turns.turn(client.seat.who, trusted=client.seat.trusted):
-                xml = await self._apart.answer(query, user, cib.read(Request("query"), ""))
+            async with self._query_turns.turn(client.seat.who, trusted=client.seat.trusted):
+                xml = await self._query_processes.answer(query, user, cib.read(Request("query"), ""))
             await self._send_content(client, request.id, lambda: xml)
 
     async def _send_content(self, client: ToolClient, number: int, content: Callable[[], bytes]) -> None:
@@ -477,16 +483,16 @@ class ClientApi:
             user, asker = await subject_of(named) or named, dataclasses.replace(asker, acts_for=one_line(named))
         if len(client.outstanding) >= MAX_OUTSTANDING or request.id in client.outstanding:
             text = f"this connection has {len(client.outstanding)} unanswered requests; wait for their replies"
-            raise NoRoom(text)
+            raise QuotaExceeded(text)
         counted = client.shares.ask(client.seat)
-        what = audit.deed(request)
+        what = audit.summarise(request)
         client.outstanding.add(request.id)
         self._open[client.number, request.id] = _Open(counted, what, audit.is_lasting(request), asker, client)
         if (note := audit.begun(request, what, asker, self._node)) is not None:
             if isinstance(request, RunCommand):
                 self._note(note)  # No rate limit, because only root can run commands.
             else:
-                self._reception.tell(client, note, LINES_MAX)
+                self._reception.log_limited(client, note, LINES_MAX)
         async with self._passing.turn(client.seat.who):
             while self._waiting() > WAITING_EVENTS_MAX:  # noqa: ASYNC110 - it changes with every turn of the loop
                 await asyncio.sleep(0)

@@ -12,7 +12,7 @@ import shlex
 from typing import NamedTuple
 
 from cib.requests import Request
-from crmd.asker import Asker, one_line
+from crmd.asker import Requester, one_line
 from crmd.messages import (
     ApplyCib,
     ChangeFiles,
@@ -47,12 +47,12 @@ from ipc.note import Level, Note
 
 CHANGED, REFUSED, FAILED, ASKED = "tool.changed", "tool.refused", "tool.failed", "tool.asked"
 REFUSALS = (exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.NO_PERMISSION)
-ELEMENTS_TOLD = 5
+CHANGES_SHOWN = 5
 _TEXT_MAX = 500
 _ELEMENT = re.compile(rb"<([A-Za-z_][\w.-]*)(?:[^<>]*?\sid=(?:\"([^\"<>]*)\"|'([^'<>]*)'))?")
 _PATCHED = re.compile(rb"<change\s[^<>]*>")
 _ATTRIBUTE = re.compile(rb"\s(operation|path)=(?:\"([^\"<>]*)\"|'([^'<>]*)')")
-LOOKED_AT = 64 * 1024
+SCAN_BYTES = 64 * 1024
 """The number of bytes of a request that are scanned to describe it."""
 _SECRET = re.compile("passw|secret|key|token|credential", re.IGNORECASE)
 
@@ -65,7 +65,7 @@ class CibChange(NamedTuple):
     id: str = ""
 
 
-class Deed(NamedTuple):
+class RequestSummary(NamedTuple):
     """The effect of a request. `text` is empty for a query."""
 
     text: str
@@ -76,19 +76,19 @@ class Deed(NamedTuple):
         """Return the log fields that describe the completed request."""
         if not self.changes:
             return {"request": one_line(self.text, _TEXT_MAX)}
-        changes = one_line(",".join(map(":".join, self.changes[:ELEMENTS_TOLD])), _TEXT_MAX)
-        more = len(self.changes) - ELEMENTS_TOLD
+        changes = one_line(",".join(map(":".join, self.changes[:CHANGES_SHOWN])), _TEXT_MAX)
+        more = len(self.changes) - CHANGES_SHOWN
         return {"changes": changes, "more": more} if more > 0 else {"changes": changes}
 
 
-def deed(request: ClientRequest) -> Deed:
+def summarise(request: ClientRequest) -> RequestSummary:
     """Describe what a request would do, such as `fence node2 (off)`."""
     if not isinstance(request, ApplyCib):
-        return Deed(_description(request))
+        return RequestSummary(_description(request))
     changes = tuple(change for one in request.requests if one.op != "query" for change in _changes(one))
-    shown = ", ".join(" ".join(change).rstrip() for change in changes[:ELEMENTS_TOLD])
-    more = f", and {len(changes) - ELEMENTS_TOLD} more" if len(changes) > ELEMENTS_TOLD else ""
-    return Deed(f"change the CIB: {shown}{more}" if changes else "", changes)
+    shown = ", ".join(" ".join(change).rstrip() for change in changes[:CHANGES_SHOWN])
+    more = f", and {len(changes) - CHANGES_SHOWN} more" if len(changes) > CHANGES_SHOWN else ""
+    return RequestSummary(f"change the CIB: {shown}{more}" if changes else "", changes)
 
 
 def _description(request: ClientRequest) -> str:
@@ -139,7 +139,7 @@ def _files(change: FileChange | None) -> str:
 
 
 def _changes(request: Request) -> list[CibChange]:
-    xml = request.xml[:LOOKED_AT]
+    xml = request.xml[:SCAN_BYTES]
     if request.op == "patch":
         return [told for match in _PATCHED.finditer(xml) if (told := _patched(match[0], xml[match.end() :]))]
     tag, name = _name(xml)
@@ -173,14 +173,14 @@ def _attribute(request: UpdateAttribute) -> str:
     return f"set {what} to {value}{until}"
 
 
-def begun(request: ClientRequest, what: Deed, asker: Asker, node: str) -> Note | None:
+def begun(request: ClientRequest, what: RequestSummary, asker: Requester, node: str) -> Note | None:
     """Return the record to log before a request runs, if the request could take this node down."""
     if not isinstance(request, Fence | ConfirmFenced | RunCommand):
         return None
-    return _note("notice", ASKED, f"{asker.told(node)} asks to {what.text}", asker)
+    return _note("notice", ASKED, f"{asker.describe(node)} asks to {what.text}", asker)
 
 
-def ended(what: Deed, reply: ClientReply, asker: Asker, node: str, *, lasting: bool) -> Note | None:
+def ended(what: RequestSummary, reply: ClientReply, asker: Requester, node: str, *, lasting: bool) -> Note | None:
     """Return the audit record for a finished request, if any. `lasting` is false for transient attributes."""
     match reply:
         case Failed(rc=rc, text=text) if rc in REFUSALS:
@@ -188,27 +188,27 @@ def ended(what: Deed, reply: ClientReply, asker: Asker, node: str, *, lasting: b
         case _ if not what.text:
             return None
         case Failed(text=text):
-            return _note("info", FAILED, f"{asker.told(node)} could not {what.text}: {text}", asker)
+            return _note("info", FAILED, f"{asker.describe(node)} could not {what.text}: {text}", asker)
         case Done(changed=False) | Output():
             return None
         case CibApplied(version=version, kept_on=kept_on):
             level: Level = "notice" if kept_on else "info"
             fields = what.fields | {"version": ".".join(map(str, version))}
-            return _note(level, CHANGED, f"done for {asker.told(node)}: {what.text}", asker, **fields)
+            return _note(level, CHANGED, f"done for {asker.describe(node)}: {what.text}", asker, **fields)
         case _:
             level = "notice" if lasting else "info"
-            return _note(level, CHANGED, f"done for {asker.told(node)}: {what.text}", asker, **what.fields)
+            return _note(level, CHANGED, f"done for {asker.describe(node)}: {what.text}", asker, **what.fields)
 
 
-def refused(what: str, why: str, asker: Asker, node: str) -> Note:
+def refused(what: str, why: str, asker: Requester, node: str) -> Note:
     """Return the audit record for a request that was denied."""
-    text = f"{asker.told(node)} may not {what}: {why}"
+    text = f"{asker.describe(node)} may not {what}: {why}"
     return _note("notice", REFUSED, text, asker, request=one_line(what, _TEXT_MAX), reason=one_line(why, _TEXT_MAX))
 
 
-def tried(request: ApplyCib, asker: Asker, node: str) -> Note:
+def tried(request: ApplyCib, asker: Requester, node: str) -> Note:
     """Return the log entry for a dry run of this request."""
-    return _note("notice", "tool.dry-run", f"dry run for {asker.told(node)}: {deed(request).text}", asker)
+    return _note("notice", "tool.dry-run", f"dry run for {asker.describe(node)}: {summarise(request).text}", asker)
 
 
 def is_lasting(request: ClientRequest) -> bool:
@@ -216,5 +216,5 @@ def is_lasting(request: ClientRequest) -> bool:
     return not isinstance(request, UpdateAttribute) or request.lifetime == "forever"
 
 
-def _note(level: Level, event: str, text: str, asker: Asker, /, **fields: str | int | bool) -> Note:
+def _note(level: Level, event: str, text: str, asker: Requester, /, **fields: str | int | bool) -> Note:
     return Note(level, event, one_line(text, _TEXT_MAX), asker.fields | fields)

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 
-class FairTurns:
+class FairSemaphore:
     """Shares a limited number of slots fairly between users. No request waits while a slot is available to it."""
 
     def __init__(self, at_once: int, *, of_one: int = 0, kept: int = 0) -> None:

@@ -13,16 +13,16 @@ from pathlib import Path
 import msgspec
 
 from cib.access.lists import EXEMPT, Subject
-from crmd.asker import NAME_MAX, UNKNOWN_PROGRAM, Asker, one_line, program_name
+from crmd.asker import NAME_MAX, UNKNOWN_PROGRAM, Requester, one_line, program_name
 from crmd.messages import ActFor, CibApplied, ClientReply, ClusterState, Failed
 from crmd.serving.machine_channels import MachineChannel
 from crmd.serving.masked_cib import MaskedCib
-from crmd.serving.quotas import CONNECTIONS_MAX, SILENT_S, NoRoom, Seat, UserQuotas
+from crmd.serving.quotas import CONNECTIONS_MAX, SILENT_S, ConnectionSlot, QuotaExceeded, UserQuotas
 from crmd.serving.subscription import Subscription
 from crmd.wire import encode, number_of
 from ipc import exit_codes, unix
 from ipc.accounts import groups_of
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.frames import FrameTooLarge
 from ipc.limits import DOCUMENT_VARIABLE
 from ipc.note import Note
@@ -97,8 +97,8 @@ class ToolClient:
 
     number: int
     connection: ToolConnection | MachineChannel
-    seat: Seat
-    asker: Asker
+    seat: ConnectionSlot
+    asker: Requester
     shares: UserQuotas
     user: str = ""
     """The user whose ACLs apply, formatted by `cib.access.lists.Subject`. Empty for privileged users."""
@@ -150,13 +150,13 @@ def unread_text(user: str) -> str:
     return f"other programs run by {user} are not reading their replies from the cluster; stop them and try again"
 
 
-class Reception:
+class ClientAcceptor:
     """Admits client connections within their user's quota, and looks up user names and groups."""
 
     def __init__(self, note: Callable[[Note], None], connections_max: int = CONNECTIONS_MAX) -> None:
         self.shares = UserQuotas(connections_max)
         self._of_machines = UserQuotas(MACHINE_CONNECTIONS_MAX)
-        self._notes = CountedNotes(note)
+        self._notes = RateLimitedLog(note)
         self._trusted = trusted_accounts()
         self._last = 0
         self._refusing: Counter[int] = Counter()
@@ -166,18 +166,18 @@ class Reception:
     async def admit(self, accepted: unix.Connection) -> ToolClient | None:
         """Return the client for a new connection. If it exceeds a quota, reject and log it, and return None."""
         connection, peer, now = ToolConnection(accepted), accepted.peer, asyncio.get_running_loop().time()
-        seat = Seat(
+        seat = ConnectionSlot(
             f"uid {peer.uid}",
             peer.uid in self._trusted,
             now,
             unread=lambda: connection.queued_bytes,
             end=lambda: _make_room(connection),
         )
-        asker = Asker(f"uid{peer.uid}", peer.uid, pid=peer.pid)
+        asker = Requester(f"uid{peer.uid}", peer.uid, pid=peer.pid)
         try:
             # Count the connection before the first await, because it already uses a file descriptor.
             _end(self.shares.enter(seat, now))
-        except NoRoom as error:
+        except QuotaExceeded as error:
             await self._refuse(connection, asker, str(error))
             return None
         try:
@@ -192,37 +192,41 @@ class Reception:
     async def admit_machine(self, channel: MachineChannel, masked: MaskedCib) -> ToolClient | None:
         """Admit a client on a remote node, like `admit`. All users there share that node's identity and quota."""
         node, shares, now = channel.machine, self._of_machines, asyncio.get_running_loop().time()
-        seat = Seat(f"machine {node}", False, now, unread=lambda: channel.queued_bytes, end=channel.abort)
+        seat = ConnectionSlot(f"machine {node}", False, now, unread=lambda: channel.queued_bytes, end=channel.abort)
         try:
             _end(shares.enter(seat, now))
-        except NoRoom as error:
+        except QuotaExceeded as error:
             await channel.refuse(exit_codes.TRY_AGAIN, str(error), patient=True)
             return None
         self._last += 1
-        asker = Asker("root", -1, address=node)
+        asker = Requester("root", -1, address=node)
         return ToolClient(self._last, channel, seat, asker, shares, remote=True, machine=node, masked=masked)
 
     async def hand_over(self, client: ToolClient, request: ActFor) -> None:
-        """Reassign a connection to an authenticated remote user. Raise `NoRoom` if that exceeds the user's quota."""
+        """Reassign a connection to an authenticated remote user. Raise `QuotaExceeded` if that exceeds the
+        user's quota.
+        """
         user, before = one_line(request.user, NAME_MAX), client.asker
         client.user = await subject_of(request.user)
         if client.remote:  # hacluster, who acts for yet another user
             client.asker = replace(before, acts_for=user)
         else:
-            client.asker = Asker(user, -1, program_name(request.program), address=one_line(request.address, NAME_MAX))
+            client.asker = Requester(
+                user, -1, program_name(request.program), address=one_line(request.address, NAME_MAX)
+            )
         client.remote = True
         now = asyncio.get_running_loop().time()
         try:
             _end(self.shares.hand_over(client.seat, f"remote {user}", trusted=not client.user, now=now))
-        except NoRoom as error:
-            self._tell_refusal(client.asker, client.seat.who, str(error))
+        except QuotaExceeded as error:
+            self._log_refusal(client.asker, client.seat.who, str(error))
             raise
 
-    def tell(self, client: ToolClient, note: Note, most: int) -> None:
+    def log_limited(self, client: ToolClient, note: Note, most: int) -> None:
         """Log a record that a client can trigger at will, at most `most` times per minute."""
-        self._notes.tell(f"{note.event} {client.seat.who}", note, most)
+        self._notes.log(f"{note.event} {client.seat.who}", note, most)
 
-    async def _refuse(self, connection: ToolConnection, asker: Asker, text: str) -> None:
+    async def _refuse(self, connection: ToolConnection, asker: Requester, text: str) -> None:
         asker = replace(asker, program=program_at(asker.pid))  # The process may exit at any moment.
         patient = self._refusing[asker.uid] < PATIENCE_MAX
         self._refusing[asker.uid] += patient
@@ -231,11 +235,11 @@ class Reception:
         finally:
             self._refusing[asker.uid] -= patient
         name, _ = await self._look_up(asker.uid)
-        self._tell_refusal(replace(asker, user=name), f"uid {asker.uid}", text)
+        self._log_refusal(replace(asker, user=name), f"uid {asker.uid}", text)
 
-    def _tell_refusal(self, asker: Asker, who: str, text: str) -> None:
+    def _log_refusal(self, asker: Requester, who: str, text: str) -> None:
         told = f"rejected a connection by {asker.user}: {text}"
-        self._notes.tell(f"connections {who}", Note("warning", "tool.no_room", told, asker.fields))
+        self._notes.log(f"connections {who}", Note("warning", "tool.no_room", told, asker.fields))
 
     async def _look_up(self, uid: int) -> tuple[str, str]:
         """Return `account_of` for a user, sharing one lookup between concurrent connections.
@@ -254,7 +258,7 @@ class Reception:
         return found
 
 
-def _end(seat: Seat | None) -> None:
+def _end(seat: ConnectionSlot | None) -> None:
     if seat is not None:
         seat.end()
 

@@ -11,7 +11,7 @@ from crmd.messages import Failed
 from crmd.remote_messages import ToolBytes
 from crmd.wire import encode, number_of
 from ipc import exit_codes
-from ipc.permissions import Who
+from ipc.permissions import ClientCategory
 
 CHANNELS_MAX = 128
 REQUEST_BYTES_MAX = 64 * 1024
@@ -36,7 +36,7 @@ class Outlet(Protocol):
 class MachineChannel:
     """The connection of one tool on a remote node, with the same interface as `ToolConnection`."""
 
-    who = Who.REMOTE
+    who = ClientCategory.REMOTE
 
     def __init__(self, machine: str, number: int, link: Outlet) -> None:
         self.machine = machine
@@ -114,7 +114,7 @@ class MachineChannels:
         self._is_known = is_known
         self._open: dict[int, tuple[MachineChannel, asyncio.Task[None]]] = {}
 
-    def take(self, said: ToolBytes) -> None:
+    def receive(self, said: ToolBytes) -> None:
         """Route a request to its channel, or close the channel if the payload is empty."""
         number = said.channel
         if not said.payload:

@@ -55,10 +55,12 @@ class _Forbidden(Exception):
     """Raised for a forbidden request. The message completes the phrase "may not"."""
 
 
-def of_machine(request: ClientRequest, machine: str, document: Document, bundle: str = "") -> ClientRequest | Failed:
+def authorise_remote_request(
+    request: ClientRequest, machine: str, document: Document, bundle: str = ""
+) -> ClientRequest | Failed:
     """Return a remote node's request in its permitted form, or an error. `bundle` names the calling bundle node."""
     try:
-        return _permitted(request, _Asker(machine, bundle, document))
+        return _permitted(request, _Caller(machine, bundle, document))
     except _Forbidden as what:
         where = f"in the bundle {bundle[:64]}" if bundle else f"on the remote node {machine}"
         text = f"tools {where} may not {what}; run the command on a full cluster node"
@@ -66,7 +68,7 @@ def of_machine(request: ClientRequest, machine: str, document: Document, bundle:
 
 
 @dataclass(frozen=True, slots=True)
-class _Asker:
+class _Caller:
     machine: str
     bundle: str
     document: Document
@@ -101,7 +103,7 @@ class _Asker:
         return {each.get("id", "").partition(":")[0] for state in states for each in _KNOWN_THERE(state)}
 
 
-def _permitted(request: ClientRequest, asker: _Asker) -> ClientRequest | Failed:
+def _permitted(request: ClientRequest, asker: _Caller) -> ClientRequest | Failed:
     """Return the request in its permitted form, or raise `_Forbidden`."""
     if getattr(request, "user", "") not in ("", *EXEMPT):
         raise _Forbidden("act for another user")
@@ -125,7 +127,7 @@ def _permitted(request: ClientRequest, asker: _Asker) -> ClientRequest | Failed:
     raise _Forbidden("make this request (they can only read, set attributes and clean up their own node)")
 
 
-def _check_attribute(request: UpdateAttribute, asker: _Asker) -> None:
+def _check_attribute(request: UpdateAttribute, asker: _Caller) -> None:
     name = request.name
     if not _NAME.fullmatch(name) or len(request.value or "") > VALUE_MAX:
         raise _Forbidden(f"set an attribute with an invalid name, or with a value longer than {VALUE_MAX} characters")
@@ -142,7 +144,7 @@ def _check_attribute(request: UpdateAttribute, asker: _Asker) -> None:
         raise _Forbidden(f"give a node more than {ATTRIBUTES_MAX} attributes")
 
 
-def _replication(change: Request, asker: _Asker) -> Request:
+def _replication(change: Request, asker: _Caller) -> Request:
     """Rebuild a change of a replication property from its validated parts, or raise `_Forbidden` or `CibError`."""
     given = parse_input(change.xml, "the change")
     pairs = list(given.iter("nvpair"))

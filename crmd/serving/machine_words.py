@@ -16,7 +16,7 @@ from ipc.decoding import msgpack_decoder
 from ipc.limits import MIB
 from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentName, Finished, Operation, ResourceState
 
-Said = MachineToMember | ToolBytes
+RemoteNodeMessage = MachineToMember | ToolBytes
 
 FRAME_BYTES_MAX = 16 * MIB
 """The maximum message size, which is enough for the state of several thousand resources."""
@@ -26,10 +26,10 @@ _NAME = re.compile(r"[\w][\w.:-]{0,1023}")
 _PARAMETER = re.compile(r"[^\x00-\x1f\ufffe\uffff]{0,1024}")
 _NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
-_decode: Callable[[bytes], Said] = msgpack_decoder(Said)
+_decode: Callable[[bytes], RemoteNodeMessage] = msgpack_decoder(RemoteNodeMessage)
 
 
-def decode_from_machine(payload: bytes) -> Said:
+def decode_from_machine(payload: bytes) -> RemoteNodeMessage:
     """Decode and validate a remote node's message. Raise `ValueError` or `msgspec.DecodeError` if it is invalid."""
     message = _decode(payload)
     match message:

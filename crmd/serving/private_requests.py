@@ -19,17 +19,17 @@ from cib.typed.changes import deleted_attributes
 from crmd.events import ClientAsked, ToClient
 from crmd.member.follower import Follower
 from crmd.member.membership import KnownMembership
-from crmd.member.private_attributes import excess
+from crmd.member.private_attributes import limit_error
 from crmd.messages import ClientReply, Failed, PrivateValues, QueryPrivate, UpdateAttribute
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import NO_TERM, Dampened, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
 from crmd.serving.requests import ToolRequests, ToolWrite
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
 from ipc.units import Milliseconds
 
-PRIVATE_TIMER = Timer(Whose.TOOLS, "private")
+PRIVATE_TIMER = Timer(TimerOwner.TOOLS, "private")
 CHANGE_MS = 30_000
 """How long an update waits for a DC, the same as for a CIB write."""
 QUERY_MS = 10_000
@@ -69,7 +69,7 @@ class PrivateRequests:
         """The dampened values held by the DC of `_dampened_in`, by name and node. Members resend them to a new DC."""
         self._dampened_in = NO_TERM
 
-    def asked(self, event: ClientAsked, request: UpdateAttribute | QueryPrivate, now: Milliseconds) -> None:
+    def submit(self, event: ClientAsked, request: UpdateAttribute | QueryPrivate, now: Milliseconds) -> None:
         """Handle a client's attribute query or update, and start a timeout if it must wait."""
         is_query = isinstance(request, QueryPrivate)
         number = self._clients.next_number()
@@ -78,13 +78,13 @@ class PrivateRequests:
         if number in self._open:
             self._outbox.timer(PRIVATE_TIMER.of(number), now + (QUERY_MS if is_query else CHANGE_MS))
 
-    def go_on(self, now: Milliseconds) -> None:
+    def advance(self, now: Milliseconds) -> None:
         """Retry the waiting requests, and resend those that an earlier DC did not answer."""
         member = self._member
         if self._kept.nodes and not member.dc_keeps_private and member.is_recorded and not self._moving:
             # Each member writes its own attributes.
             self._moving = self._clients.next_number()
-            requests = self._cib.set_private(self._me, self._kept.of(self._me))
+            requests = self._cib.set_private(self._me, self._kept.values_for(self._me))
             self._outbox.put(ToolWrite(self._moving, tuple(requests), "", "crmd", False))
         for number in list(self._open):
             self._try(number, now)
@@ -100,7 +100,7 @@ class PrivateRequests:
             for node in self._kept.nodes:
                 self._kept.put(node, {}, self._member.term)
 
-    def answered(self, sender: str, answer: ForwardAnswer) -> None:
+    def on_reply(self, sender: str, answer: ForwardAnswer) -> None:
         """Complete a request if the current DC answered it.
 
         An earlier DC's change may be unknown to the current one.
@@ -163,7 +163,7 @@ class PrivateRequests:
 
     def _values(self, node: str) -> dict[str, str]:
         """Return a node's private attributes from memory and from the CIB, which both have them during a move."""
-        return self._kept.of(node) | self._cib.private(node)
+        return self._kept.values_for(node) | self._cib.private(node)
 
     def _is_private(self, request: UpdateAttribute) -> bool:
         if request.name in self._values(request.node):
@@ -182,7 +182,7 @@ class PrivateRequests:
         if not rights.write:
             text = f"permission denied: the ACLs do not allow you to change the attribute {name} of {node}"
             return Failed(0, exit_codes.INSUFFICIENT_PRIVILEGES, text)
-        why = excess(node, self._values(node), name, request.value)
+        why = limit_error(node, self._values(node), name, request.value)
         return Failed(0, exit_codes.DATA_ERROR, why) if why else None
 
     def _read(self, request: QueryPrivate, user: str) -> PrivateValues | Failed:
@@ -210,7 +210,7 @@ class PrivateRequests:
         return [(node, name, value) for (node, name), value in latest.items()]
 
     def _pass_on(self, number: int, request: UpdateAttribute, now: Milliseconds) -> None:
-        self._clients.asked(replace(self._open.pop(number).event, request=request), now)
+        self._clients.submit(replace(self._open.pop(number).event, request=request), now)
 
     def _close(self, number: int, reply: ClientReply) -> None:
         entry = self._open.pop(number)

@@ -22,7 +22,7 @@ from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
 from ipc.limits import MIB
 from ipc.module_command import child_command
-from ipc.output import rotation_waits
+from ipc.output import sighup_blocked
 
 PROCESSOR_S_MAX = 5.0
 ELAPSED_S_MAX = 45.0
@@ -33,12 +33,12 @@ DOCUMENT_FACTOR = 20
 """The memory allowed for the parsed document and the result, as a multiple of the XML's size."""
 AT_ONCE = 2
 """The number of concurrent processes that the client API allows. Root and hacluster get one more."""
-LOOK_EVERY_S = 0.05
+POLL_S = 0.05
 _TICKS = os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 
 
-class QueryTookTooMuch(CibError):
+class QueryLimitExceeded(CibError):
     """Raised if the query process exceeded a limit or died."""
 
     rc = exit_codes.TIMEOUT
@@ -59,14 +59,16 @@ class QueryProcesses:
         self._command = list(command) if command is not None else child_command("crmd.serving.query_worker")
 
     async def answer(self, query: Request, user: str, document: bytes) -> bytes:
-        """Run `cib.operations.read` in a subprocess. Raise `CibError`, or `QueryTookTooMuch` if it exceeds a limit."""
+        """Run `cib.operations.read` in a subprocess. Raise `CibError`, or `QueryLimitExceeded` if it exceeds a
+        limit.
+        """
         hint = "use a more specific XPath, such as //primitive[@id='x'], which is fast in a CIB of any size"
         output, code = await self._run(Query(query, user, document), f"the XPath {query.xpath}", (hint,))
         try:
             found = msgspec.msgpack.decode(output, type=QueryResult)
         except msgspec.DecodeError:
             text = f"the process evaluating {query.xpath} exited with status {code}"
-            raise QueryTookTooMuch(text) from None
+            raise QueryLimitExceeded(text) from None
         if found.rc:
             error = CibError(found.text, found.details)
             error.rc = found.rc
@@ -78,7 +80,7 @@ class QueryProcesses:
         try:
             output, _ = await self._run(job, "the dry run", ())
             return decode_reply(output)
-        except QueryTookTooMuch as error:
+        except QueryLimitExceeded as error:
             return Failed(job.request.id, exit_codes.UNAVAILABLE, error.text)
         except MalformedClientMessage:
             return Failed(job.request.id, exit_codes.UNAVAILABLE, "the process for the dry run ended unexpectedly")
@@ -88,12 +90,12 @@ class QueryProcesses:
         question = msgspec.msgpack.encode(job)
         command = [*self._command, DRY_RUN] if isinstance(job, DryRun) else self._command
         pipe = asyncio.subprocess.PIPE
-        with rotation_waits():
+        with sighup_blocked():
             process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe)
         answering = asyncio.create_task(process.communicate(question))
         try:
             if limit := await self._watch(process.pid, answering, self._memory_max + DOCUMENT_FACTOR * len(question)):
-                raise QueryTookTooMuch(f"{what} took more than {limit} and was cancelled", hints)
+                raise QueryLimitExceeded(f"{what} took more than {limit} and was cancelled", hints)
             output, _ = await answering
         finally:
             with contextlib.suppress(ProcessLookupError):
@@ -105,7 +107,7 @@ class QueryProcesses:
     async def _watch(self, pid: int, answering: asyncio.Task[tuple[bytes, bytes]], memory: int) -> str:
         """Wait for the answer. Return the limit that the process exceeded, or an empty string."""
         end = asyncio.get_running_loop().time() + ELAPSED_S_MAX
-        while not (await asyncio.wait((answering,), timeout=LOOK_EVERY_S))[0]:
+        while not (await asyncio.wait((answering,), timeout=POLL_S))[0]:
             processor_s, used = _used(pid)
             if processor_s > self._processor_s_max:
                 return f"{self._processor_s_max:g} s of processor time"

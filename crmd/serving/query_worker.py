@@ -13,7 +13,7 @@ from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
 from crmd.serving import dry_runs
-from ipc.ordinary import become_ordinary
+from ipc.ordinary import reset_priority
 
 NICENESS = 10
 DRY_RUN = "--dry-run"
@@ -47,7 +47,7 @@ def answer(question: Query) -> QueryResult:
 
 def main() -> None:
     """Read a job from standard input and write its result to standard output."""
-    become_ordinary()
+    reset_priority()
     os.nice(NICENESS)
     data = sys.stdin.buffer.read()
     result: msgspec.Struct

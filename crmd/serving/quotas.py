@@ -25,12 +25,12 @@ UNREAD_OF_ONE_MAX = 32 * MIB
 _TRUSTED = ""
 
 
-class NoRoom(Exception):
+class QuotaExceeded(Exception):
     """Raised if a quota is exhausted. The message is shown to the user."""
 
 
 @dataclass(slots=True, eq=False)
-class Seat:
+class ConnectionSlot:
     """One connection's use of its user's quota."""
 
     who: str
@@ -56,13 +56,13 @@ class UserQuotas:
         self._max = connections_max
         self._of_limited_max = connections_max - connections_max // 4
         self._of_one_max = connections_max // 8
-        self._seats: dict[Seat, None] = {}
+        self._seats: dict[ConnectionSlot, None] = {}
         self._open: Counter[str] = Counter()
 
-    def enter(self, seat: Seat, now: float) -> Seat | None:
+    def enter(self, seat: ConnectionSlot, now: float) -> ConnectionSlot | None:
         """Admit a connection and return an idle one that must be closed for it, if any.
 
-        Raise `NoRoom` if it is rejected.
+        Raise `QuotaExceeded` if it is rejected.
         """
         leaving = self._in_the_way(seat, now)
         if leaving is not None:
@@ -71,18 +71,20 @@ class UserQuotas:
         seat.is_taken = True
         return leaving
 
-    def leave(self, seat: Seat) -> None:
+    def leave(self, seat: ConnectionSlot) -> None:
         """Release a closed connection's quota."""
         self._seats.pop(seat, None)
         seat.is_taken = False
 
-    def hand_over(self, seat: Seat, who: str, *, trusted: bool, now: float) -> Seat | None:
-        """Move a connection to another user's quota, like `enter`. After `NoRoom`, it counts against no quota."""
+    def hand_over(self, seat: ConnectionSlot, who: str, *, trusted: bool, now: float) -> ConnectionSlot | None:
+        """Move a connection to another user's quota, like `enter`. After `QuotaExceeded`, it counts against no
+        quota.
+        """
         self.leave(seat)
         seat.who, seat.trusted = who, trusted
         return self.enter(seat, now)
 
-    def _in_the_way(self, seat: Seat, now: float) -> Seat | None:
+    def _in_the_way(self, seat: ConnectionSlot, now: float) -> ConnectionSlot | None:
         limited = [other for other in self._seats if not other.trusted]
         own = [other for other in limited if other.who == seat.who]
         if not seat.trusted and len(own) >= self._of_one_max:
@@ -95,25 +97,25 @@ class UserQuotas:
             return None
         silent = _longest_silent(full, now)
         if silent is None:
-            raise NoRoom(f"{text}; close some connections and try again")
+            raise QuotaExceeded(f"{text}; close some connections and try again")
         return silent
 
-    def watch(self, seat: Seat) -> None:
-        """Count a new subscription, or raise `NoRoom`."""
+    def watch(self, seat: ConnectionSlot) -> None:
+        """Count a new subscription, or raise `QuotaExceeded`."""
         count = sum(other.watches for other in self._of(seat))
         if count >= WATCHES_OF_ONE_MAX and not seat.trusted:
-            raise NoRoom(
+            raise QuotaExceeded(
                 f"this user already has {count} status subscriptions; stop some monitoring tools and try again"
             )
         seat.watches += 1
 
-    def ask(self, seat: Seat) -> str:
-        """Count a request, or raise `NoRoom`. It counts until the returned key is passed to `answered`."""
+    def ask(self, seat: ConnectionSlot) -> str:
+        """Count a request, or raise `QuotaExceeded`. It counts until the returned key is passed to `answered`."""
         own, limited = self._open[seat.who], self._open.total() - self._open[_TRUSTED]
         if not seat.trusted and (own >= OPEN_OF_ONE_MAX or limited >= OPEN_OF_LIMITED_MAX):
             whose = "this user has" if own >= OPEN_OF_ONE_MAX else "all users together have"
             count = own if own >= OPEN_OF_ONE_MAX else limited
-            raise NoRoom(f"{whose} {count} unanswered requests; wait for their replies")
+            raise QuotaExceeded(f"{whose} {count} unanswered requests; wait for their replies")
         counted = _TRUSTED if seat.trusted else seat.who
         self._open[counted] += 1
         return counted
@@ -124,15 +126,15 @@ class UserQuotas:
         if not self._open[counted]:
             del self._open[counted]
 
-    def crowded(self, seat: Seat) -> bool:
+    def crowded(self, seat: ConnectionSlot) -> bool:
         """Return whether the connection's user has too many unread bytes."""
         return not seat.trusted and sum(other.unread() for other in self._of(seat)) > UNREAD_OF_ONE_MAX
 
-    def _of(self, seat: Seat) -> Iterable[Seat]:
+    def _of(self, seat: ConnectionSlot) -> Iterable[ConnectionSlot]:
         return (other for other in self._seats if other.who == seat.who)
 
 
-def _longest_silent(seats: list[Seat], now: float) -> Seat | None:
+def _longest_silent(seats: list[ConnectionSlot], now: float) -> ConnectionSlot | None:
     """Return the oldest idle connection of the user with the most connections, so that heavy users are
     evicted first.
     """

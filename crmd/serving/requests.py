@@ -21,7 +21,7 @@ from cib.requests import Request as CibRequest
 from crmd.dc.ha_cf_rollout import NOT_ALL
 from crmd.events import ClientAsked, ToClient, ToExecutor
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import OpenOrders
+from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import (
     ApplyCib,
     ChangeFiles,
@@ -49,12 +49,12 @@ from crmd.messages import (
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import DAMPENING, ERRANDS, FILES, Forward, ForwardAnswer
 from crmd.recorded.cib_view import CibView
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
 from ipc.units import Milliseconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 
-WAIT_TIMER = Timer(Whose.TOOLS, "wait")
+WAIT_TIMER = Timer(TimerOwner.TOOLS, "wait")
 METADATA_TIMEOUT_MS = 30_000
 NUMBER_BITS = 20
 """The shift that turns the controller's start time in milliseconds into its first request number."""
@@ -92,7 +92,7 @@ class ToolRequests:
         incarnation: int,
         cib: CibView,
         membership: KnownMembership,
-        open_orders: OpenOrders,
+        open_orders: ExecutorRequests,
         all_know: Callable[[str], bool],
         has_heard: Callable[[], bool] = lambda: True,
     ) -> None:
@@ -111,7 +111,7 @@ class ToolRequests:
         self._has_heard = has_heard
         self._open: dict[int, _Open] = {}
         self._dc = ""
-        self._errands_due = False
+        self._node_tasks_due = False
         self._last = incarnation << NUMBER_BITS
         self._dampened: dict[int, Forward] = {}
         """The dampened updates that were confirmed to their clients but that no DC has written yet."""
@@ -123,7 +123,7 @@ class ToolRequests:
         self._last += 1
         return self._last
 
-    def asked(self, event: ClientAsked, now: Milliseconds) -> None:
+    def submit(self, event: ClientAsked, now: Milliseconds) -> None:
         """Handle a client's request locally, or forward it to the responsible node."""
         request, user = self._by_name(event.request), event.user
         if len(self._open) >= OPEN_MAX:
@@ -153,7 +153,7 @@ class ToolRequests:
             case QueryNode() | CheckFencing():
                 self._ask_node(number, request, user)
             case RunCommand() | ReadOutput() | LookAround() | ReadIncidents():
-                self._send_errand(number, request, event.asker)
+                self._send_node_task(number, request, event.asker)
             case ReadMetadata():
                 self._read_metadata(number, request)
             case _:
@@ -196,12 +196,12 @@ class ToolRequests:
 
     def _ask_node(self, number: int, request: QueryNode | CheckFencing, user: str) -> None:
         if request.node in self._membership.names:
-            self._outbox.say(request.node, Forward(number, request, user))
+            self._outbox.send(request.node, Forward(number, request, user))
         else:
             text = f"{request.node} is not currently a cluster member"
             self._close(number, Failed(request.id, exit_codes.NO_HOST, text))
 
-    def _send_errand(self, number: int, request: Errand, asker: str) -> None:
+    def _send_node_task(self, number: int, request: Errand, asker: str) -> None:
         if request.node not in self._membership.names:
             self._close(
                 number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is not currently a cluster member")
@@ -213,9 +213,9 @@ class ToolRequests:
             )
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, text))
         else:
-            self._outbox.say(request.node, Forward(number, request, "", asker))
+            self._outbox.send(request.node, Forward(number, request, "", asker))
 
-    def _send_errand_again(self, number: int, request: Errand, asker: str) -> None:
+    def _resend_node_task(self, number: int, request: Errand, asker: str) -> None:
         """Resend a node task whose reply may have been lost.
 
         For a command, only request its result, so that it runs once.
@@ -223,18 +223,18 @@ class ToolRequests:
         if isinstance(request, RunCommand):
             request = ReadOutput(request.id, request.node, request.key, 0)
         if request.node in self._membership.names and (request.node == self._me or self._all_know(ERRANDS)):
-            self._outbox.say(request.node, Forward(number, request, "", asker))
+            self._outbox.send(request.node, Forward(number, request, "", asker))
         else:
             text = f"the membership changed before {request.node} answered"
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
-    def go_on(self) -> None:
+    def advance(self) -> None:
         """Resend the unanswered node tasks once the members' capabilities in the new term are known."""
-        if self._errands_due and self._dc and self._has_heard():
-            self._errands_due = False
+        if self._node_tasks_due and self._dc and self._has_heard():
+            self._node_tasks_due = False
             for number, entry in list(self._open.items()):
                 if isinstance(entry.request, Errand):
-                    self._send_errand_again(number, entry.request, entry.asker)
+                    self._resend_node_task(number, entry.request, entry.asker)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
         """Forward a change of ha.cf or authkeys to the DC.
@@ -352,7 +352,7 @@ class ToolRequests:
         else:
             self._close(number, Done(entry.request.id))
 
-    def answered(self, answer: ForwardAnswer) -> None:
+    def on_reply(self, answer: ForwardAnswer) -> None:
         """Pass the reply to a forwarded request on to its client."""
         dampened = self._dampened.pop(answer.number, None)
         entry = self._open.get(answer.number)
@@ -378,7 +378,7 @@ class ToolRequests:
 
     def new_dc(self, dc: str) -> None:
         """Resend the repeatable unanswered requests in a new DC term, and fail those whose replies may be lost."""
-        self._dc, self._errands_due = dc, True
+        self._dc, self._node_tasks_due = dc, True
         for name in {entry.dc for entry in self._open.values() if entry.dc} - set(self._membership.names):
             self.controller_away(name)
         for forward in self._dampened.values():

@@ -122,7 +122,7 @@ class Subscription:
     def replaced(self) -> None:
         """Send the whole CIB again, unless the subscriber is behind."""
         if self._keeps_up():
-            self._send_anew()
+            self._resend_document()
 
     def end(self) -> None:
         """End the subscription after a disconnection or the loss of read access."""
@@ -141,7 +141,7 @@ class Subscription:
         self._due = None
         self.replaced()
 
-    def _send_anew(self) -> None:
+    def _resend_document(self) -> None:
         try:
             xml, version = self._view.document()
         except CibError as error:
@@ -171,4 +171,4 @@ class Subscription:
             await asyncio.sleep(PART_PAUSE_S)
         self._catching_up = None
         self._send_state()
-        self._send_anew()
+        self._resend_document()

@@ -22,7 +22,7 @@ from ipc.bundle_mounts import ASKER_VARIABLE
 from ipc.modes import private
 from ipc.version import VERSION
 from manage.ground.envelope import XmlTag, envelope, finish
-from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
+from manage.ground.failure import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.ground.options import (
     FEATURES,
     FOLLOWED_RELEASE,
@@ -137,7 +137,7 @@ class ToolCall:
         elif text:
             self.root.add("output").raw = text
 
-    def say(self, text: str) -> None:
+    def print_text(self, text: str) -> None:
         """Print a human-readable message, unless the output format is XML."""
         if not self.as_xml:
             sys.stdout.write(text)
@@ -145,7 +145,7 @@ class ToolCall:
     def inform(self, text: str) -> None:
         """Print a progress message, unless `--quiet` is given or the output format is XML."""
         if not self.given.has("quiet"):
-            self.say(text)
+            self.print_text(text)
 
     def warn(self, sentence: str) -> None:
         """Report a warning on standard error, or in the error list of the XML output."""
@@ -154,7 +154,7 @@ class ToolCall:
         else:
             sys.stderr.write(f"{sentence}\n")
 
-    def pass_over(self, words: list[str]) -> None:
+    def warn_ignored(self, words: list[str]) -> None:
         """Warn about ignored positional arguments.
 
         Pacemaker ignores them silently, but the user may have meant them as option values.
@@ -253,7 +253,7 @@ def standard_input() -> bytes:
     return sys.stdin.buffer.read()
 
 
-def leave(code: int) -> NoReturn:
+def exit_quickly(code: int) -> NoReturn:
     """Flush the output and exit immediately, which saves the 2 ms of Python's normal shutdown."""
     try:
         sys.stdout.flush()
@@ -266,23 +266,23 @@ def leave(code: int) -> NoReturn:
 
 def _guarded(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
     try:
-        code = _carried_out(call, body)
+        code = _run_body(call, body)
         sys.stdout.flush()
     except BrokenPipeError:
-        return _write_no_more(1)
+        return _discard_output(1)
     except KeyboardInterrupt:
         return INTERRUPTED
     except OSError as error:
         sys.stderr.write(f"{call.tool.name}: cannot write the output: {error.strerror}\n")
-        return _write_no_more(exit_codes.CANNOT_CREATE)
+        return _discard_output(exit_codes.CANNOT_CREATE)
     return code
 
 
-def _carried_out(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
+def _run_body(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
     name, given = call.tool.name, call.given
     try:
         if given.words and not call.tool.words:
-            raise stray_words(given.words)
+            raise unexpected_arguments(given.words)
         for key, _ in given.given:
             if key in call.tool.refused:
                 raise Failure(exit_codes.UNIMPLEMENTED, f"option --{key}: {call.tool.refused[key]}")
@@ -293,10 +293,10 @@ def _carried_out(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
         if isinstance(error, BrokenPipeError) or error.errno in _FULL:
             raise
         code = exit_codes.INSUFFICIENT_PRIVILEGES if isinstance(error, PermissionError) else exit_codes.IO_ERROR
-        return call.fail(code, (f"{name}: {in_words(error)}",))
+        return call.fail(code, (f"{name}: {format_os_error(error)}",))
     except Exception as error:
-        if is_about_characters(error):
-            return call.fail(exit_codes.DATA_ERROR, (f"{name}: invalid input: {NO_TEXT}",))
+        if is_invalid_character_error(error):
+            return call.fail(exit_codes.DATA_ERROR, (f"{name}: invalid input: {INVALID_CHARACTER_MESSAGE}",))
         if not isinstance(error, (CibError, ClientError)):
             raise
         return call.fail(error.rc, (f"{name}: {error.text}", *error.details))
@@ -305,13 +305,13 @@ def _carried_out(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
     return code
 
 
-def stray_words(words: list[str]) -> UsageError:
+def unexpected_arguments(words: list[str]) -> UsageError:
     """Return the usage error for unexpected positional arguments."""
     listed = "\n".join(f"[{place} of {len(words)}] {word}" for place, word in enumerate(words, 1))
     return UsageError(f"non-option ARGV-elements:\n{listed}")
 
 
-def _write_no_more(code: int) -> int:
+def _discard_output(code: int) -> int:
     """Redirect a broken standard output to /dev/null, so that the flush at exit does not fail, and return `code`."""
     nowhere = os.open(os.devnull, os.O_WRONLY)
     os.dup2(nowhere, sys.stdout.fileno())

@@ -42,7 +42,7 @@ def open_backend(
     return live_backend(timeout_s, user)
 
 
-def refuse_beside_the_node(backend: Backend, what: str) -> None:
+def reject_on_trial_copy(backend: Backend, what: str) -> None:
     """Raise Failure if a command that affects real machines is used with a shadow CIB or a CIB file.
 
     A CIB file is allowed if the cluster is not running on this machine, because it is then not a trial copy.
@@ -70,7 +70,7 @@ def _node_runs() -> bool:
 
 def live_backend(timeout_s: float = 0, user: str | None = None) -> LiveBackend:
     """Open the live CIB. For the arguments, see `open_backend`."""
-    return LiveBackend(timeout_s, acting_user() if user is None else user, _tell)
+    return LiveBackend(timeout_s, acting_user() if user is None else user, _print_info)
 
 
 def file_backend(path: str, name: str = "", user: str | None = None) -> FileBackend:
@@ -79,7 +79,7 @@ def file_backend(path: str, name: str = "", user: str | None = None) -> FileBack
     return kind(path, name, acting_user() if user is None else user)
 
 
-def _tell(sentence: str) -> None:
+def _print_info(sentence: str) -> None:
     sys.stderr.write(f"INFO: {sentence}\n")
 
 

@@ -14,7 +14,7 @@ import msgspec
 from ipc import exit_codes
 from ipc.modes import confine, make_directory, open_to_others
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 SYSTEM_FILE = "/etc/crm/crm.conf"
 _YES, _NO = ("yes", "true", "on", "1"), ("no", "false", "off", "0")
@@ -80,7 +80,7 @@ PREFERENCES = {
 """All preferences, keyed by their names in `crm options`."""
 
 
-def name_of(text: str) -> str:
+def canonical_name(text: str) -> str:
     """Return the canonical name for a spelling such as `sort_elements` or `core.sort_elements`, or "" if unknown."""
     if text in PREFERENCES:
         return text
@@ -161,7 +161,7 @@ def load() -> tuple[dict[str, str], list[str]]:
     return found, problems
 
 
-def keep(changes: dict[str, str | None]) -> None:
+def save_preferences(changes: dict[str, str | None]) -> None:
     """Save preferences in the user's file, preserving its other content.
 
     A value of None removes the preference. Raise OSError or Failure on error.
@@ -183,13 +183,13 @@ def keep(changes: dict[str, str | None]) -> None:
             lines.insert(there[0] if there else lines.index(heading) + 1, f"{short} = {value}")
     make_directory(directory(), 0o700)
     confine(directory(), 0o755)
-    write_whole(path, "".join(f"{line}\n" for line in lines).encode(), 0o600)
+    write_atomically(path, "".join(f"{line}\n" for line in lines).encode(), 0o600)
 
 
 EDIT_PREFIX = "edit-"
 """Name prefix of the temporary directories for files opened in an editor."""
 
 
-def place_of_edits() -> str:
+def edit_directory() -> str:
     """Return the preferred parent directory for files opened in an editor."""
     return os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "crm")

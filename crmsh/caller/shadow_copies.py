@@ -11,7 +11,7 @@ from ipc.modes import make_directory
 
 VARIABLE = "CIB_shadow_dir"
 IN_STATE, IN_HOME = "shadow", ".cib"
-PACEMAKERS = Path("/var/lib/pacemaker/cib")
+PACEMAKER_SHADOW_DIRECTORY = Path("/var/lib/pacemaker/cib")
 """Pacemaker's shadow directory, which crmsh also uses."""
 _BEGINNING = "shadow."
 
@@ -26,8 +26,8 @@ def shadow_directory(environ: dict[str, str] | None = None) -> Path:
     if named := env.get(VARIABLE):
         return Path(named)
     of_node = NodeDirectories.from_environment(env).state / IN_STATE
-    if of_node == _earlier():
-        of_node = PACEMAKERS
+    if of_node == _legacy_directory():
+        of_node = PACEMAKER_SHADOW_DIRECTORY
     if os.geteuid() == 0 or _may_write(of_node):
         return of_node
     return _home(env) / IN_HOME
@@ -36,7 +36,11 @@ def shadow_directory(environ: dict[str, str] | None = None) -> Path:
 def shadow_path(name: str) -> Path:
     """Return the path of a shadow CIB. A file created by an earlier release is used in its old location."""
     path = shadow_directory() / f"{_BEGINNING}{name}"
-    if path.parent == PACEMAKERS and not os.path.exists(path) and os.path.exists(earlier := _earlier() / path.name):
+    if (
+        path.parent == PACEMAKER_SHADOW_DIRECTORY
+        and not os.path.exists(path)
+        and os.path.exists(earlier := _legacy_directory() / path.name)
+    ):
         return earlier
     return path
 
@@ -44,7 +48,7 @@ def shadow_path(name: str) -> Path:
 def shadow_names() -> list[str]:
     """Return the sorted names of the user's shadow CIBs."""
     chosen = shadow_directory()
-    places = (chosen, _earlier()) if chosen == PACEMAKERS else (chosen,)
+    places = (chosen, _legacy_directory()) if chosen == PACEMAKER_SHADOW_DIRECTORY else (chosen,)
     found = (path for place in places if os.path.isdir(place) for path in place.glob(f"{_BEGINNING}*"))
     return sorted({path.name.removeprefix(_BEGINNING) for path in found})
 
@@ -52,13 +56,13 @@ def shadow_names() -> list[str]:
 def make_shadow_directory() -> None:
     """Create the user's shadow directory. Raise OSError on failure."""
     directory = shadow_directory()
-    if directory == PACEMAKERS:
+    if directory == PACEMAKER_SHADOW_DIRECTORY:
         make_directory(directory.parent, 0o755)
         make_directory(directory, 0o750)
     make_directory(directory, 0o700)
 
 
-def _earlier() -> Path:
+def _legacy_directory() -> Path:
     """Return the directory in which the first release stored root's shadow CIBs."""
     return NodeDirectories.from_environment({}).state / IN_STATE
 

@@ -53,7 +53,7 @@ def option_summaries() -> dict[str, str]:
 def option_page(name: str) -> str:
     """Return the help page of an option, or "" if there is no such option."""
     found = [
-        _about(setting, name, what, ways)
+        _describe(setting, name, what, ways)
         for what, settings, ways in _PLACES
         for setting in settings
         if name in setting.names and not setting.private
@@ -61,7 +61,7 @@ def option_page(name: str) -> str:
     return "\n".join(found)
 
 
-def _about(setting: Setting, name: str, what: str, ways: tuple[str, ...]) -> str:
+def _describe(setting: Setting, name: str, what: str, ways: tuple[str, ...]) -> str:
     lines = [f"{name}: {what}", "", f"{setting.short[:1].upper()}{setting.short[1:]}."]
     lines += [setting.more] if setting.more else []
     lines += ["", f"Value: {any_of(setting.words) if setting.words else _VALUES.get(setting.kind, 'text')}"]

@@ -9,7 +9,7 @@ from importlib import import_module
 
 from crmsh.caller.frame import Tool
 from crmsh.warm.alone import overview
-from host.commands import COMMANDS, ON_THIS_MACHINE
+from host.commands import COMMANDS, HOST_COMMANDS
 
 PROGRAMS = tuple(sorted((*COMMANDS, "pacekeeper")))
 _ENTRY_POINTS = COMMANDS | {"crm_simulate": "crmsh.tools.crm_simulate:main"}  # the installed entry point never returns
@@ -26,7 +26,7 @@ def program_help(name: str) -> tuple[str, str]:
         return _SUMMARIES[name], _help_text(_ENTRY_POINTS[name]).strip()
     if name == "pacekeeper":
         # The console is omitted because its dependencies are optional.
-        parts = [_help_text(place) for command, place in ON_THIS_MACHINE.items() if command != "console"]
+        parts = [_help_text(place) for command, place in HOST_COMMANDS.items() if command != "console"]
         text = "\n".join([overview(), *parts])
     else:
         text = _help_text(_ENTRY_POINTS[name])

@@ -8,14 +8,14 @@ import time
 from cib.configuration import nodes
 from cib.document import Document
 from crmsh.levels import classic_adoption
-from crmsh.levels.confirmations import has_person, refuse_file, with_answers
+from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.machine_steps import refuse, told, wait_until_it_answers
+from crmsh.levels.machine_steps import refuse, run_step, wait_for_controller
 from crmsh.levels.waiting import wait_until_idle
 from heartbeat.messages import Member, Status
 from host.adopting import cib_secrets, from_heartbeat, from_pacemaker, handed_tickets, heartbeat_here, own_marks
 from host.adopting.converting import our_cib
-from host.adopting.from_pacemaker import Theirs
+from host.adopting.from_pacemaker import PacemakerCluster
 from host.adopting.objections import KEEP
 from host.joining.cluster_side import ask_status
 from ipc.directories import NodeDirectories
@@ -26,7 +26,7 @@ from manage.configuration.verify import verify_cib
 
 BACK = "--back"
 _JOINS_S_MAX = 180.0
-_LOOK_S = 0.5
+_POLL_S = 0.5
 _DIFFERENT = """\
 differences after the migration:
   the nodes communicate as configured in /etc/ha.d/ha.cf (UDP port 694) instead of corosync.conf
@@ -38,18 +38,18 @@ differences after the migration:
   existing fail counts are cleared"""
 
 
-@with_answers
+@with_confirmation_flags
 def adopt(session: ShellSession, arguments: list[str]) -> None:
     """Migrate this node to Pacekeeper without stopping its resources, or roll back with `--back`."""
-    refuse_file(session)
+    require_live_cib(session)
     unknown = [word for word in arguments if word not in (BACK, KEEP)]
     if unknown:
         raise CommandError(f"adopt: unknown option '{unknown[0]}': expected {KEEP}, {BACK} or -y")
     if BACK in arguments:
         if from_heartbeat.is_adopted(NodeDirectories.from_environment()):
-            classic_adoption.give_back(session)
+            classic_adoption.roll_back(session)
         else:
-            _give_back(session)
+            _roll_back(session)
         return
     if heartbeat_here.runs():
         if KEEP in arguments:
@@ -59,17 +59,17 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
             )
         classic_adoption.adopt(session)
         return
-    theirs = told(lambda: from_pacemaker.look(keeps_corosync=KEEP in arguments))
-    refuse(from_pacemaker.against(theirs))
-    _tell_what_changes(session, theirs)
+    theirs = run_step(lambda: from_pacemaker.inspect_cluster(keeps_corosync=KEEP in arguments))
+    refuse(from_pacemaker.migration_objections(theirs))
+    _print_migration_summary(session, theirs)
     if session.dry_run:
         return
-    has_person(session)
+    can_prompt(session)
     if not session.confirm("Migrate this node to Pacekeeper now? Its resources keep running"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
-    left = told(lambda: from_pacemaker.adopt(theirs, NodeDirectories.from_environment(), session.info))
-    wait_until_it_answers(session)
-    _bring_tickets(session, left)
+    left = run_step(lambda: from_pacemaker.adopt(theirs, NodeDirectories.from_environment(), session.info))
+    wait_for_controller(session)
+    _transfer_tickets(session, left)
     if theirs.keeps_corosync:
         _wait_for_configuration(session)
     session.info(f"{_here()} has been migrated to Pacekeeper")
@@ -82,7 +82,7 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
         session.info("all nodes are migrated: check 'crm status', then run 'crm maintenance off'")
 
 
-def _bring_tickets(session: ShellSession, left: Document) -> None:
+def _transfer_tickets(session: ShellSession, left: Document) -> None:
     """Wait for the cluster's CIB, then copy Pacemaker's ticket states into it.
 
     On timeout, raise CommandError with the commands to run manually.
@@ -92,7 +92,7 @@ def _bring_tickets(session: ShellSession, left: Document) -> None:
         try:
             ours = Document.from_bytes(session.backend.read())
             if nodes(ours):
-                if requests := handed_tickets.merging(handed_tickets.bringing(left, ours)):
+                if requests := handed_tickets.merge_requests(handed_tickets.changes_to_transfer(left, ours)):
                     session.backend.apply(requests)
                 return
         except BackendError as error:
@@ -104,7 +104,7 @@ def _bring_tickets(session: ShellSession, left: Document) -> None:
                 "before you end maintenance mode"
             )
             raise CommandError(text, grants)
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
 
 
 def _wait_for_configuration(session: ShellSession) -> None:
@@ -116,14 +116,14 @@ def _wait_for_configuration(session: ShellSession) -> None:
     while not session.backend.client().state().dc:
         if time.monotonic() > until:
             raise CommandError(f"{_here()} has been migrated, but has no DC: run 'heartbeat status' for the reason")
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
 
 
 def _here() -> str:
     return os.uname().nodename
 
 
-def _tell_what_changes(session: ShellSession, theirs: Theirs) -> None:
+def _print_migration_summary(session: ShellSession, theirs: PacemakerCluster) -> None:
     """Print which parts of the configuration will be migrated. Raise CommandError if it violates the schema."""
     document = our_cib(theirs.document)
     reports = verify_cib(document)
@@ -154,17 +154,17 @@ def _tell_what_changes(session: ShellSession, theirs: Theirs) -> None:
     session.out(_DIFFERENT_ON_COROSYNC if theirs.keeps_corosync else _DIFFERENT)
 
 
-def _give_back(session: ShellSession) -> None:
+def _roll_back(session: ShellSession) -> None:
     directories = NodeDirectories.from_environment()
-    told(lambda: from_pacemaker.notes(directories))
-    status = _refuse_going_back(session, "nothing was changed")
+    run_step(lambda: from_pacemaker.read_rollback_state(directories))
+    status = _check_rollback(session, "nothing was changed")
     keeps_corosync = status.engine == "corosync"
     theirs = "Pacemaker" if keeps_corosync else "Corosync and Pacemaker"
     if session.dry_run:
         session.out(f"{_here()} would be rolled back to {theirs} without stopping its resources")
         set_property(session.backend, "maintenance-mode", "true")
         return
-    has_person(session)
+    can_prompt(session)
     if not session.confirm(f"Roll this node back to {theirs}? Its resources keep running"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
     # Force the write: on a shared Corosync ring, the last Pacekeeper nodes have quorum but are not a majority.
@@ -174,22 +174,24 @@ def _give_back(session: ShellSession) -> None:
         session.backend.apply(own_marks.marking(Document.from_bytes(session.backend.read()), [me]), force=True)
     wait_until_idle(session)
     # Check again: every node that is still a member after the mark was written has received it.
-    _refuse_going_back(session, "it keeps running in maintenance mode")
+    _check_rollback(session, "it keeps running in maintenance mode")
     ours = Document.from_bytes(session.backend.read())
-    if requests := handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(ours))):
+    if requests := handed_tickets.merge_requests(handed_tickets.status_with_marks(handed_tickets.marks(ours))):
         session.backend.apply(requests)
-    staying = told(lambda: from_pacemaker.give_back(ours, directories, session.info, keeps_corosync=keeps_corosync))
+    staying = run_step(lambda: from_pacemaker.roll_back(ours, directories, session.info, keeps_corosync=keeps_corosync))
     if staying:
         session.info(f"now run the same command on {', then on '.join(staying)}; until then Pacemaker starts nothing")
     session.info(f"{_here()} runs Pacemaker again. When all nodes are rolled back, end maintenance mode:")
     session.info("  crm_attribute --type crm_config --name maintenance-mode --update false")
 
 
-def _refuse_going_back(session: ShellSession, outcome: str) -> Status:
+def _check_rollback(session: ShellSession, outcome: str) -> Status:
     """Return this node's status, or raise CommandError if a rollback is not safe."""
     ours = Document.from_bytes(session.backend.read())
-    status = told(lambda: ask_status(NodeDirectories.from_environment()))
-    against = told(lambda: list(from_pacemaker.against_going_back(ours, status, NodeDirectories.from_environment())))
+    status = run_step(lambda: ask_status(NodeDirectories.from_environment()))
+    against = run_step(
+        lambda: list(from_pacemaker.rollback_objections(ours, status, NodeDirectories.from_environment()))
+    )
     if against:
         lines = tuple(f"  {each.text}: {each.remedy}" for each in against)
         raise CommandError(f"cannot roll this node back to Pacemaker; {outcome}", lines)

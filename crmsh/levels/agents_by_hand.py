@@ -7,9 +7,9 @@ import os
 from crmsh.levels.framework import CommandError, ShellSession
 from lrmd.messages import AgentName, Operation
 from manage.actions.other_nodes import run_on
-from manage.agents.agent_process import Answered, ask_agent
-from manage.agents.by_hand import UNNAMED, operation_of, primitive_of, tell_result
-from manage.agents.trial import try_agent
+from manage.agents.agent_process import LocalAgentResult, run_agent_locally
+from manage.agents.by_hand import UNNAMED, format_operation_result, operation_of, primitive_of
+from manage.agents.trial import check_conformance
 from manage.ground.options import named_values
 from manage.language.agents import find_agent
 from manage.language.objects import AgentSpec
@@ -22,8 +22,8 @@ _TRIALS = (("--force-check", _NOT_RUNNING), ("--force-start", 0), ("--force-chec
 TRIAL_S = 600
 
 
-def _tell(session: ShellSession, action: str, operation: Operation, ran: Answered) -> None:
-    session.out(f"{tell_result(action, operation, ran)}\n{ran.out}{ran.err}".rstrip())
+def _report_result(session: ShellSession, action: str, operation: Operation, ran: LocalAgentResult) -> None:
+    session.out(f"{format_operation_result(action, operation, ran)}\n{ran.out}{ran.err}".rstrip())
     if ran.code:
         raise CommandError(f"{action} failed" + (f": {ran.reason}" if ran.reason else ""), rc=ran.code)
 
@@ -37,7 +37,7 @@ def validate_agent(session: ShellSession, arguments: list[str]) -> None:
     given = named_values(arguments[1:])
     name = AgentName(agent.standard, agent.provider, agent.type)
     operation = Operation(UNNAMED, name, "validate-all", 0, _CHECK_MS, given)
-    _tell(session, "validate", operation, ask_agent(operation))
+    _report_result(session, "validate", operation, run_agent_locally(operation))
 
 
 def examine_agent(session: ShellSession, arguments: list[str]) -> None:
@@ -53,7 +53,7 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"'{arguments[0]}' is not an OCF agent; only OCF agents can be tested")
     name = AgentName(agent.standard, agent.provider, agent.type)
     steps = wrong = advice = 0
-    for finding in try_agent(name, os.path.abspath(file) if file else "", named_values(arguments[1:])):
+    for finding in check_conformance(name, os.path.abspath(file) if file else "", named_values(arguments[1:])):
         steps += 1
         advice += not finding.good and finding.is_advice
         wrong += not finding.good and not finding.is_advice
@@ -67,23 +67,23 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
 def validate_resource(session: ShellSession, arguments: list[str]) -> None:
     """Run validate-all on a resource, with the parameters in the working copy."""
     operation = operation_of(session.copy.text.encode(), arguments[0], "validate-all", os.uname().nodename)
-    _tell(session, "validate", operation, ask_agent(operation))
+    _report_result(session, "validate", operation, run_agent_locally(operation))
 
 
-def act(session: ShellSession, arguments: list[str]) -> None:
+def run_agent_action(session: ShellSession, arguments: list[str]) -> None:
     """Run an agent action on this node for a resource that is in maintenance mode or unmanaged."""
     name, action = arguments
     data = session.backend.read()
-    if not _is_left_alone(data, name) and not session.force:
+    if not _is_unmanaged(data, name) and not session.force:
         raise CommandError(
             f"'{name}' is not in maintenance mode, so the cluster would interfere: run 'crm maintenance "
             f"on {name}' first"
         )
     operation = operation_of(data, name, action, os.uname().nodename)
-    _tell(session, action, operation, ask_agent(operation))
+    _report_result(session, action, operation, run_agent_locally(operation))
 
 
-def _is_left_alone(data: bytes, name: str) -> bool:
+def _is_unmanaged(data: bytes, name: str) -> bool:
     cluster, resource = primitive_of(data, name)
     return resource.maintenance or not resource.managed or cluster.options.maintenance_mode
 

@@ -28,13 +28,15 @@ def test(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"unknown event type '{given}': expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
     event = example_event(kind, os.uname().nodename)
     if not chosen[0].wants(event) and kind not in chosen[0].kinds:
-        session.warning(f"the cluster does not send {kind} events to '{chosen[0].id}': {_why_not(chosen[0], kind)}")
-    failed = [alert for number, alert in enumerate(chosen, 1) if not _told(session, alert, event, number)]
+        session.warning(
+            f"the cluster does not send {kind} events to '{chosen[0].id}': {_exclusion_reason(chosen[0], kind)}"
+        )
+    failed = [alert for number, alert in enumerate(chosen, 1) if not _deliver(session, alert, event, number)]
     if failed:
         raise CommandError(f"{len(failed)} of {len(chosen)} runs of '{chosen[0].id}' failed")
 
 
-def _why_not(alert: AlertTarget, kind: Kind) -> str:
+def _exclusion_reason(alert: AlertTarget, kind: Kind) -> str:
     if kind in OWN_KINDS:
         return f"they require the meta attribute {OWN_KINDS[kind]}=true"
     if alert.kinds.issubset(OWN_KINDS):  # a select clause always includes one of Pacemaker's event types
@@ -43,7 +45,7 @@ def _why_not(alert: AlertTarget, kind: Kind) -> str:
     return "its select clause excludes them"
 
 
-def _told(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: int) -> bool:
+def _deliver(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: int) -> bool:
     directories = NodeDirectories.from_environment()
     environment = base_environment(os.environ, directories, directories.run / "commands")
     told = variables(alert, event, number, datetime.now().astimezone())

@@ -14,7 +14,7 @@ from cib.typed.initial import empty_document
 from crmd.client import ClientError
 from crmsh.caller.opening import file_backend, live_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_names, shadow_path
-from crmsh.levels.dry_run import trial_of
+from crmsh.levels.dry_run import dry_run_backend_for
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.immediate_changes import FORCE_WORDS
 from crmsh.shell.dry_run_backend import DryRunBackend
@@ -23,7 +23,7 @@ from ipc.directories import NodeDirectories
 from ipc.whole_files import read_whole
 from manage.backend import Backend, BackendError
 from manage.comparison import configuration_differences
-from manage.configuration.removed_while_running import fate_of, let_go
+from manage.configuration.removed_while_running import predict_removal, removed_running_primitives
 from manage.ground.errors import did_you_mean
 from manage.ground.packing import read_file
 
@@ -39,7 +39,7 @@ def _existing(session: ShellSession, name: str) -> Path:
     return path
 
 
-def _to_be_lost(session: ShellSession, name: str) -> Path:
+def _path_to_overwrite(session: ShellSession, name: str) -> Path:
     """Return the path of a shadow CIB that is about to be deleted or overwritten.
 
     A dry run may do that only to its own temporary copies.
@@ -111,13 +111,13 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
     for name in arguments:
         if session.backend.name == session.own_shadows.get(name, name):
             raise CommandError(f"'{name}' is in use: run 'cib use live' first")
-        _to_be_lost(session, name).unlink()
+        _path_to_overwrite(session, name).unlink()
 
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
     """Copy the live CIB into a shadow copy."""
     name = arguments[0] if arguments else session.backend.name
-    file_backend(str(_to_be_lost(session, name))).write(_active().read())
+    file_backend(str(_path_to_overwrite(session, name))).write(_active().read())
     if session.dry_runs.pop(session.own_shadows.get(name, name), None) is session.backend:
         _switch(session, name)
     session.drop_copy()
@@ -131,8 +131,8 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     configuration = next((child for child in children(root) if child.tag == "configuration"), None)
     if configuration is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
-    live = trial_of(session, _active()) if session.dry_run else _active()
-    if not _lets_go(session, parse_xml(live.read()), configuration):
+    live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
+    if not _confirm_removed_resources(session, parse_xml(live.read()), configuration):
         raise CommandError(f"'{name}' was not written")
     request = Request(op="replace", section="configuration", xml=to_line(configuration).encode())
     try:
@@ -145,15 +145,15 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     session.info(f"committed '{name}' shadow CIB to the cluster")
 
 
-def _lets_go(session: ShellSession, cib: Element, configuration: Element) -> bool:
+def _confirm_removed_resources(session: ShellSession, cib: Element, configuration: Element) -> bool:
     """Ask for confirmation if `configuration` omits running resources, and return whether to commit.
 
     This modifies `cib`.
     """
-    if not (names := let_go(cib, configuration)):
+    if not (names := removed_running_primitives(cib, configuration)):
         return True
     cib.replace(next(cib.iterfind("configuration")), clone(configuration))
-    fate = fate_of(names, Document(cib))
+    fate = predict_removal(names, Document(cib))
     # Default to yes: a script that prepared a shadow CIB intends the change.
     agreed = session.confirm(f"{fate.of_all}. Commit?", default=True)
     if agreed and fate.of_those_left:

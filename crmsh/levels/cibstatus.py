@@ -78,7 +78,7 @@ def save(session: ShellSession, arguments: list[str]) -> None:
         base = session.copy.cib
     except MalformedXml as error:
         raise CommandError(f"{name} exists and is not a CIB, so it was not overwritten: {error}") from None
-    target.write(status.under(base))
+    target.write(status.combined_with(base))
 
 
 def origin(session: ShellSession, arguments: list[str]) -> None:

@@ -6,9 +6,9 @@ import os
 
 from cib.document import Document
 from crmd.classic.to_cib import describe
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.machine_steps import refuse, told, wait_until_it_answers
+from crmsh.levels.machine_steps import refuse, run_step, wait_for_controller
 from crmsh.levels.waiting import wait_until_idle
 from host.adopting import from_heartbeat
 from ipc.directories import NodeDirectories
@@ -25,8 +25,8 @@ differences after the migration:
 def adopt(session: ShellSession) -> None:
     """Migrate this node from Heartbeat without stopping its resources."""
     directories = NodeDirectories.from_environment()
-    classic = told(lambda: from_heartbeat.look(directories))
-    refuse(from_heartbeat.against(classic))
+    classic = run_step(lambda: from_heartbeat.inspect_cluster(directories))
+    refuse(from_heartbeat.migration_objections(classic))
     if not classic.is_begun:
         session.out("haresources becomes:\n" + "\n".join(f"  {line}" for line in describe(classic.plan)))
         for warning in classic.plan.warnings:
@@ -34,14 +34,14 @@ def adopt(session: ShellSession) -> None:
         session.out(_DIFFERENT)
     for report in check_units(Document.from_bytes(from_heartbeat.first_cib(classic.plan)).root):
         session.warning(report.sentence())
-    _refuse_alone(session, classic)
+    _check_peers_reachable(session, classic)
     if session.dry_run:
         return
-    has_person(session)
+    can_prompt(session)
     if not session.confirm("Migrate this node to Pacekeeper now? Its resources keep running"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
-    told(lambda: from_heartbeat.adopt(classic, directories, session.info))
-    wait_until_it_answers(session)
+    run_step(lambda: from_heartbeat.adopt(classic, directories, session.info))
+    wait_for_controller(session)
     session.info(f"{os.uname().nodename} has been migrated to Pacekeeper")
     if classic.active:
         names = ", then on ".join(classic.active)
@@ -52,7 +52,7 @@ def adopt(session: ShellSession) -> None:
         session.info("check 'crm status', then run 'crm maintenance off'")
 
 
-def _refuse_alone(session: ShellSession, classic: from_heartbeat.Classic) -> None:
+def _check_peers_reachable(session: ShellSession, classic: from_heartbeat.HeartbeatCluster) -> None:
     """Raise CommandError if this node runs resources and cannot reach its peers, unless forced.
 
     An unreachable peer may already run Pacekeeper with a different configuration.
@@ -70,7 +70,7 @@ def _refuse_alone(session: ShellSession, classic: from_heartbeat.Classic) -> Non
     )
 
 
-def give_back(session: ShellSession) -> None:
+def roll_back(session: ShellSession) -> None:
     """Roll this node back to Heartbeat without stopping its resources."""
     here = os.uname().nodename
     cib = session.read_cib()
@@ -95,13 +95,13 @@ def give_back(session: ShellSession) -> None:
         session.out(f"{here} would be rolled back to Heartbeat and its original files without stopping its resources")
         set_property(session.backend, "maintenance-mode", "true")
         return
-    has_person(session)
+    can_prompt(session)
     if not session.confirm("Roll this node back to Heartbeat and its original files? Its resources keep running"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
     set_property(session.backend, "maintenance-mode", "true")
     wait_until_idle(session)
     runs_services = here in busy
-    told(lambda: from_heartbeat.give_back(directories, runs_services=runs_services, tell=session.info))
+    run_step(lambda: from_heartbeat.roll_back(directories, runs_services=runs_services, tell=session.info))
     session.info(f"{here} runs Heartbeat again; haresources does not contain the changes made since the migration")
     if left:
         session.info(f"now run the same command on {', then on '.join(left)}")

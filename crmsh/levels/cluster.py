@@ -12,14 +12,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from crmd.client_errors import ClientError
-from crmsh.levels.confirmations import with_answers
+from crmsh.levels.confirmations import with_confirmation_flags
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.waiting import wait_until_idle
 from heartbeat.cluster_queries import FORCE_VARIABLE
 from ipc.digits import is_number
 from ipc.on_demand import on_demand
 from manage.actions.editing import set_property
-from manage.actions.other_nodes import is_here, known_nodes, put_file, run_on
+from manage.actions.other_nodes import is_local_node, known_nodes, put_file, run_on
 from manage.backend import BackendError
 from manage.comparison import differences
 
@@ -92,32 +92,32 @@ def _service(action: str) -> Run:
         if corosync_here.is_engine():
             _with_corosync(session, action, _nodes(session, arguments))
         elif arguments:
-            _by_kind(session, _nodes(session, arguments), ["heartbeat", action], action, by_ssh=True)
-        elif cluster_remote_nodes.is_this_machine():
-            cluster_remote_nodes.serve(session, action)
+            _run_by_node_type(session, _nodes(session, arguments), ["heartbeat", action], action, by_ssh=True)
+        elif cluster_remote_nodes.runs_on_remote_node():
+            cluster_remote_nodes.control_service(session, action)
         else:
             _heartbeat(session, action)
 
     return run
 
 
-@with_answers
+@with_confirmation_flags
 def restart(session: ShellSession, arguments: list[str]) -> None:
     """Restart nodes, unless that would cost membership, quorum or fencing."""
-    nodes, is_remote = _nodes(session, arguments), cluster_remote_nodes.is_this_machine()
+    nodes, is_remote = _nodes(session, arguments), cluster_remote_nodes.runs_on_remote_node()
     if is_remote and not nodes:
-        cluster_remote_nodes.serve(session, "restart")
+        cluster_remote_nodes.control_service(session, "restart")
         return
     is_approved = session.force or (not is_remote and cluster_restart.check(session, nodes))
     if corosync_here.is_engine():
         if is_approved or len(nodes) != 1:
             _with_corosync(session, "restart", nodes)
         else:
-            _everywhere(session, nodes, ["crm", "cluster", "restart"], by_ssh=True)
+            _run_on_nodes(session, nodes, ["crm", "cluster", "restart"], by_ssh=True)
     elif nodes:
         # Approved nodes must not check again: each would see the others stopping, and refuse.
         prefix = ["env", f"{FORCE_VARIABLE}=1"] if is_approved else []
-        _by_kind(session, nodes, [*prefix, "heartbeat", "restart"], "restart", by_ssh=True)
+        _run_by_node_type(session, nodes, [*prefix, "heartbeat", "restart"], "restart", by_ssh=True)
     else:
         _heartbeat(session, "restart", *(["--force"] if is_approved else []))
 
@@ -128,18 +128,18 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
     Corosync stops only after Pacekeeper has stopped on all these nodes, because a node that is still stopping may need
     the votes.
     """
-    remotes = cluster_remote_nodes.among(session, nodes) if nodes else []
+    remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
     if remotes:
-        _everywhere(session, remotes, ["crm", "cluster", action], by_ssh=True)
+        _run_on_nodes(session, remotes, ["crm", "cluster", action], by_ssh=True)
     if action != "start" and len(members) > 1:
-        _everywhere(session, members, ["heartbeat", "stop"], by_ssh=True)
+        _run_on_nodes(session, members, ["heartbeat", "stop"], by_ssh=True)
     for step in ("stop", "start") if action == "restart" else (action,):
         if members:
-            _everywhere(session, members, ["crm", "cluster", step], by_ssh=True)
+            _run_on_nodes(session, members, ["crm", "cluster", step], by_ssh=True)
         elif not nodes:
             _heartbeat(session, step)
-            (corosync_processes.stop if step == "stop" else corosync_processes.follow_device)()
+            (corosync_processes.stop if step == "stop" else corosync_processes.sync_qdevice)()
 
 
 def _serialized(name: str, command: Run, only_with: str = "") -> Run:
@@ -159,22 +159,24 @@ def _boot(action: str) -> Run:
     """Return a command that enables or disables starting the cluster at boot."""
 
     def run(session: ShellSession, arguments: list[str]) -> None:
-        if not arguments and cluster_remote_nodes.is_this_machine():
-            cluster_remote_nodes.serve(session, action)
+        if not arguments and cluster_remote_nodes.runs_on_remote_node():
+            cluster_remote_nodes.control_service(session, action)
         else:
             nodes = _nodes(session, arguments or [os.uname().nodename])
-            _by_kind(session, nodes, ["systemctl", action, "heartbeat"], action)
+            _run_by_node_type(session, nodes, ["systemctl", action, "heartbeat"], action)
 
     return run
 
 
-def _by_kind(session: ShellSession, nodes: list[str], command: list[str], action: str, *, by_ssh: bool = False) -> None:
+def _run_by_node_type(
+    session: ShellSession, nodes: list[str], command: list[str], action: str, *, by_ssh: bool = False
+) -> None:
     """Run `command` on the cluster nodes in `nodes`, and `crm cluster ACTION` on the remote nodes."""
-    remotes = cluster_remote_nodes.among(session, nodes)
+    remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes)
     if remotes:
-        _everywhere(session, remotes, ["crm", "cluster", action], by_ssh=True)
+        _run_on_nodes(session, remotes, ["crm", "cluster", action], by_ssh=True)
     if members := [node for node in nodes if node not in remotes]:
-        _everywhere(session, members, command, by_ssh=by_ssh)
+        _run_on_nodes(session, members, command, by_ssh=by_ssh)
 
 
 def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
@@ -187,7 +189,7 @@ def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
     return known_nodes(session.backend)
 
 
-def _everywhere(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
+def _run_on_nodes(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
     """Run a command on nodes and print their output. Raise CommandError if it fails on any node."""
     failed = []
     for ran in run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh):
@@ -207,13 +209,13 @@ def run_command(session: ShellSession, arguments: list[str]) -> None:
     """Run a command line on nodes."""
     by_ssh = arguments[0] == "--ssh" and len(arguments) > 1
     line, *nodes = arguments[by_ssh:]
-    _everywhere(session, _nodes(session, nodes or ["--all"]), ["sh", "-c", line], by_ssh=by_ssh)
+    _run_on_nodes(session, _nodes(session, nodes or ["--all"]), ["sh", "-c", line], by_ssh=by_ssh)
 
 
 def copy_file(session: ShellSession, arguments: list[str]) -> None:
     """Copy a local file to other nodes."""
     name = str(Path(arguments[0]).absolute())
-    nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_here(node)]
+    nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_local_node(node)]
     try:
         content, mode = Path(name).read_bytes(), Path(name).stat().st_mode & 0o777
     except OSError as error:
@@ -238,7 +240,7 @@ def compare_file(session: ShellSession, arguments: list[str]) -> None:
         ours = Path(name).read_bytes()
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
-    nodes = [node for node in _nodes(session, named or ["--all"]) if not is_here(node)]
+    nodes = [node for node in _nodes(session, named or ["--all"]) if not is_local_node(node)]
     different, unseen = [], []
     for ran in run_on(nodes, ["sh", "-c", _SHOW, "sh", name], COMMAND_TIMEOUT_S):
         if ran.code == _ABSENT:

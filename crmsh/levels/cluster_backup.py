@@ -11,19 +11,19 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from crmsh.levels import console_service
 from crmsh.levels.cluster_join import (
-    clear_up,
-    ending_in_order,
+    clean_exit_on_signal,
     finish,
     has_cluster,
     refuse_findings,
     refuse_running,
+    roll_back_interrupted_join,
 )
-from crmsh.levels.cluster_remote_nodes import refuse_here
-from crmsh.levels.confirmations import has_person, refuse_file, with_answers
-from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
+from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
+from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
+from crmsh.levels.framework import DRY_RUN_OPTIONS, CommandError, ShellSession
 from host.backups import restoring, survivors, taking
 from host.backups.archive import BackupOrigin
-from host.backups.fitting import Fitted, fitted, is_address
+from host.backups.fitting import RestorePlan, is_address, plan_restore
 from host.joining import on_corosync
 from host.joining.first_start import RUNS_S_MAX
 from host.joining.machine import other_software, this_machine
@@ -34,21 +34,21 @@ from ipc.directories import NodeDirectories
 from manage.backend import BackendError
 from manage.ground.failure import Failure
 
-_LOOK_S = 0.2
+_POLL_S = 0.2
 
 
-@with_answers
+@with_confirmation_flags
 def backup(session: ShellSession, arguments: list[str]) -> None:
     """Write everything needed to rebuild the cluster to one archive."""
-    refuse_here("backup")
-    path, more, is_trial = _read(session, arguments, "backup FILE")
+    reject_on_remote_node("backup")
+    path, more, is_trial = _parse_arguments(session, arguments, "backup FILE")
     if more:
         raise CommandError(f"backup: unexpected argument '{more[0]}': usage: backup FILE")
     directories = NodeDirectories.from_environment()
     document = _newest_document(session, directories)
-    taken = taking.take(document, directories)
+    taken = taking.create_backup(document, directories)
     refuse_findings(
-        session, list(taking.lacking(document, taken)), "the backup would be incomplete; nothing was written"
+        session, list(taking.missing_secrets(document, taken)), "the backup would be incomplete; nothing was written"
     )
     if is_trial:
         tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
@@ -73,22 +73,22 @@ def _newest_document(session: ShellSession, directories: NodeDirectories) -> Doc
     return Document.from_bytes(session.backend.read(), "the CIB")
 
 
-@with_answers
+@with_confirmation_flags
 def restore(session: ShellSession, arguments: list[str]) -> None:
     """Restore this machine from a backup, as the node with the same host name."""
-    path, more, is_trial = _read(session, arguments, "restore [-y] FILE [OLD=NEW…]")
-    moved, saved, here = _moved(more), taking.read(path), this_machine()
-    node = fitted(saved, here, moved, str(path))
+    path, more, is_trial = _parse_arguments(session, arguments, "restore [-y] FILE [OLD=NEW…]")
+    moved, saved, here = _parse_address_changes(more), taking.read(path), this_machine()
+    node = plan_restore(saved, here, moved, str(path))
     made = time.strftime("%Y-%m-%d %H:%M", time.localtime(saved.origin.made_at))
     session.info(f"{path} was created on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
     directories = NodeDirectories.from_environment()
     entrance = JoinFiles(directories)
     if not is_trial:
-        clear_up(session, entrance)
+        roll_back_interrupted_join(session, entrance)
     refuse_running(session)
     nothing = "nothing was restored"
     # The Corosync package starts the daemon with a default configuration that belongs to no cluster.
-    others = other_software(but_corosync=node.ring is not None and on_corosync.strangers_conf() is None)
+    others = other_software(but_corosync=node.ring is not None and on_corosync.foreign_conf() is None)
     refuse_findings(
         session,
         [
@@ -106,22 +106,22 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
     if is_trial:
         session.out(f"{here.name} can be restored from this backup; {nothing}")
         return
-    has_person(session)
+    can_prompt(session)
     question = "This machine already has cluster files. Move them aside and restore the backup?"
     if has_cluster() and not session.confirm(question):
         raise CommandError("this machine already has cluster files: confirm at the prompt or use -y to move them aside")
     session.info("starting this node")
-    with ending_in_order():
+    with clean_exit_on_signal():
         restoring.restore(node.files, saved.origin, directories, session.info, engine=node.config.engine)
     finish(session, entrance)
     _start_console(session, saved.origin)
-    _tell_what_follows(session, [name for name in node.nodes if name != here.name], heard, saved.origin)
+    _print_next_steps(session, [name for name in node.nodes if name != here.name], heard, saved.origin)
 
 
-def _read(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
+def _parse_arguments(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
     """Parse the arguments. Return the backup path, the remaining arguments, and whether this is a dry run."""
-    refuse_file(session)
-    words = [word for word in arguments if word not in TRY_OUT]
+    require_live_cib(session)
+    words = [word for word in arguments if word not in DRY_RUN_OPTIONS]
     unknown = [word for word in words if word.startswith("-")]
     if unknown or not words:
         raise CommandError(f"{f'unknown option {unknown[0]!r}' if unknown else 'the file is missing'}: usage: {usage}")
@@ -133,7 +133,7 @@ def _read(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path
     return Path(words[0]).expanduser(), words[1:], session.dry_run or len(words) < len(arguments)
 
 
-def _moved(words: list[str]) -> dict[str, str]:
+def _parse_address_changes(words: list[str]) -> dict[str, str]:
     moved: dict[str, str] = {}
     for word in words:
         old, _, new = word.partition("=")
@@ -145,15 +145,17 @@ def _moved(words: list[str]) -> dict[str, str]:
     return moved
 
 
-def _survivors(node: Fitted, here: str) -> dict[str, bool]:
+def _survivors(node: RestorePlan, here: str) -> dict[str, bool]:
     """Return the nodes that are still running, each mapped to whether it has quorum."""
     if node.ring is None:
-        return {name: beat.quorate for name, beat in survivors.heard(node.config, node.keys).items()}
-    return survivors.on_ring(node.config, {name: its for name, its in node.ring.addresses.items() if name != here})
+        return {name: beat.quorate for name, beat in survivors.listen_for_heartbeats(node.config, node.keys).items()}
+    return survivors.running_corosync_nodes(
+        node.config, {name: its for name, its in node.ring.addresses.items() if name != here}
+    )
 
 
-def _at_old_addresses(node: Fitted, moved: Mapping[str, str]) -> Iterator[Finding]:
-    for address in survivors.answering(node.config, (old for old in moved if old not in moved.values())):
+def _at_old_addresses(node: RestorePlan, moved: Mapping[str, str]) -> Iterator[Finding]:
+    for address in survivors.reachable_addresses(node.config, (old for old in moved if old not in moved.values())):
         yield Finding(f"a node still runs at the old address {address}", "power it off first")
 
 
@@ -167,7 +169,7 @@ def _start_console(session: ShellSession, origin: BackupOrigin) -> None:
         )
 
 
-def _tell_what_follows(
+def _print_next_steps(
     session: ShellSession, others: list[str], heard: Mapping[str, bool], origin: BackupOrigin
 ) -> None:
     missing = [name for name in others if name not in heard]
@@ -201,7 +203,7 @@ def _wait_for_dc(session: ShellSession) -> None:
                 return
         except BackendError:
             pass  # the controller is starting
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
     raise CommandError(
         f"this node is restored, but has no DC after {RUNS_S_MAX:.0f} s: run 'heartbeat status' for the reason"
     )

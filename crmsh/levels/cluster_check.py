@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from crmd.client import ClientError
 from crmd.remote_access.authority_fetch import is_in_use
-from crmsh.levels.cluster_remote_nodes import refuse_here
+from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import is_link_local, on_device
 from heartbeat.file_changes import NodeNow
@@ -22,7 +22,7 @@ from host.joining.machine import addresses_of, interfaces, other_software
 from host.joining.messages import Finding
 from host.joining.whole_packets import AddressPair, about_packets
 from ipc.directories import NodeDirectories
-from manage.actions.watchdog_fencing import about_watchdogs
+from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.backend import BackendError
 from manage.ground.remedy import Remedy
 from manage.status.finding import RISK, WELL, WRONG
@@ -32,7 +32,7 @@ from manage.status.finding import Finding as Line
 def check(session: ShellSession, arguments: list[str]) -> None:
     """Print one line for each check, with a remedy for each problem."""
     config = NodeDirectories.from_environment().config
-    refuse_here("check")
+    reject_on_remote_node("check")
     begun = time.monotonic()
     try:
         told = session.backend.client().change_files(None, trial=True)
@@ -50,11 +50,14 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     subjects = [
         *compare(told.members, off, took_ms),
         Aspect("no node is rejected by the cluster", tuple(refused.values())),
-        Aspect("full-size packets from this node reach the other nodes", _converted(about_packets(_ways(own, others)))),
+        Aspect(
+            "full-size packets from this node reach the other nodes",
+            _converted(about_packets(_address_pairs(own, others))),
+        ),
         Aspect("node names resolve to the correct addresses on this node", _converted(_names(here, others))),
         Aspect("no other cluster software is on this machine", _converted(other_software(but_corosync=on_corosync))),
     ]
-    watchdogs = about_watchdogs(session.backend.parsed(), told.members)
+    watchdogs = check_fencing_watchdogs(session.backend.parsed(), told.members)
     if problems := tuple(replace(each, level=WRONG) if each.level == RISK else each for each in watchdogs):
         subjects.append(Aspect("watchdog fencing works", problems))
     if is_in_use(session.backend.parsed()):
@@ -75,7 +78,7 @@ def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
     )
 
 
-def _ways(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:
+def _address_pairs(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:
     """Pair each local interface with the other members' addresses in the same network.
 
     Every interface is in the link-local network, so link-local addresses are paired by link name.

@@ -14,7 +14,7 @@ from ipc import exit_codes
 from ipc.on_demand import on_demand
 from manage.drill import text
 from manage.drill.evidence import gather
-from manage.drill.forecast import Forecaster, some
+from manage.drill.forecast import Forecaster, abbreviated_list
 from manage.ground.errors import did_you_mean
 from manage.status.finding import WRONG
 
@@ -48,7 +48,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         os.nice(10)  # give priority to the cluster daemons
     forecaster = Forecaster(session.backend.parsed(), gather(session.backend), now)
     if named := [_online(forecaster, word) for word in arguments if word not in _FLAGS]:
-        loss = forecaster.of_nodes(*dict.fromkeys(named))
+        loss = forecaster.predict_node_loss(*dict.fromkeys(named))
         session.out(_json(loss) if "--json" in arguments else "\n".join(text.details(loss, now)))
         losses = [loss]
     else:
@@ -61,7 +61,9 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         options = (word for title in (*sorted(accepted), *wrong) for word in (_ACCEPT, title))
         command = shlex.join(["crm", "cluster", "drill", *arguments, *options])
         hint = f"To accept these risks and get exit code 1 only for other losses, run: {command}"
-        raise CommandError(f"not every service would survive the loss of {some(wrong)}", () if named else (hint,))
+        raise CommandError(
+            f"not every service would survive the loss of {abbreviated_list(wrong)}", () if named else (hint,)
+        )
 
 
 def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
@@ -82,7 +84,9 @@ def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
 def _online(forecaster: Forecaster, name: str) -> str:
     found = next((each for each in (*forecaster.nodes, *forecaster.guests) if each.lower() == name.lower()), None)
     if found is None:
-        near = did_you_mean(name, forecaster.nodes) or f"; online nodes: {some(forecaster.nodes, 8) or 'none'}"
+        near = (
+            did_you_mean(name, forecaster.nodes) or f"; online nodes: {abbreviated_list(forecaster.nodes, 8) or 'none'}"
+        )
         raise CommandError(f"drill: '{name}' is not an online cluster node or remote node{near}", rc=exit_codes.NO_SUCH)
     return found
 

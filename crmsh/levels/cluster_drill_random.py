@@ -20,7 +20,7 @@ from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.drill import random_text
 from manage.drill.evidence import Evidence, gather
-from manage.drill.random_drill import SEEDS, Tally, fencing_times, play
+from manage.drill.random_drill import SEEDS, Tally, fencing_times, run_simulator
 from manage.drill.random_messages import Played, Request
 from manage.ground.failure import Failure
 
@@ -30,14 +30,14 @@ HOURS_MAX = 10_000
 
 def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
     """Run the simulation and report its findings. After Ctrl-C, report the findings so far."""
-    hours, seed = _read(arguments)
+    hours, seed = _parse_arguments(arguments)
     request = _request(session, hours, seed)
     tally, last, is_whole = Tally(seed), None, False
     is_watched = session.err_stream.isatty() and hours > 0
     try:
-        with suppress(KeyboardInterrupt), closing(play(request)) as answers:
+        with suppress(KeyboardInterrupt), closing(run_simulator(request)) as answers:
             for answer in answers:
-                tally.take(answer)
+                tally.add(answer)
                 last = answer if isinstance(answer, Played) and not hours else None
                 if is_watched:
                     _show(session, f"{min(100, int(tally.lasted_ms / hours / 36_000))} %: {len(tally.found)} found")
@@ -63,7 +63,7 @@ def _show(session: ShellSession, text: str) -> None:
     session.err_stream.flush()
 
 
-def _read(arguments: list[str]) -> tuple[float, int]:
+def _parse_arguments(arguments: list[str]) -> tuple[float, int]:
     """Parse the arguments into simulated hours (0 replays one seed) and the first seed."""
     given: dict[str, str] = {}
     words = iter(word for word in arguments if word != "--json")

@@ -21,10 +21,10 @@ from cib.document import Document
 from cib.settings import delete_node_attribute
 from cib.values.other_manager_mark import ENGINE, OTHER_MANAGER, from_text
 from crmd.client import Client, ClientError
-from crmsh.levels.cluster_remote_nodes import refuse_here
-from crmsh.levels.confirmations import has_person, refuse_file, with_answers
+from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
+from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.machine_steps import told
+from crmsh.levels.machine_steps import run_step
 from crmsh.levels.waiting import wait_until_idle
 from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.config.engine import ENGINES
@@ -40,9 +40,9 @@ from host.placing.installation import own_program
 from ipc import exit_codes
 from ipc.decoding import from_json
 from ipc.directories import NodeDirectories
-from manage.actions.other_nodes import is_here, run_on, why
+from manage.actions.other_nodes import command_error_text, is_local_node, run_on
 from manage.backend import BackendError
-from manage.configuration.on_corosync import what_needs_corosync
+from manage.configuration.on_corosync import corosync_dependent_service
 
 _STEP = "--step"
 _COMMAND = ("pacekeeper", "crm", "cluster", "engine")
@@ -50,17 +50,17 @@ _STEP_S_MAX = 120.0
 _ARRIVES_S_MAX = 300.0
 _ANSWER_S = 3.0
 """Delay before a node stops, so that its reply to the request can be delivered."""
-_LOOK_S = 0.5
+_POLL_S = 0.5
 
 
-@with_answers
+@with_confirmation_flags
 def engine(session: ShellSession, arguments: list[str]) -> None:
     """Print the current cluster stack, or switch all nodes to the other one."""
-    refuse_file(session)
-    refuse_here("engine")
+    require_live_cib(session)
+    reject_on_remote_node("engine")
     directories, status = NodeDirectories.from_environment(), _status()
     if not arguments:
-        session.out(status.engine if status else told(lambda: engine_change.configuration(directories)).engine)
+        session.out(status.engine if status else run_step(lambda: engine_change.configuration(directories)).engine)
         return
     wanted = next((each for each in ENGINES if each == arguments[0]), None)
     if wanted is None or (arguments[1:] and (len(arguments) != 3 or arguments[1] != _STEP)):
@@ -68,12 +68,12 @@ def engine(session: ShellSession, arguments: list[str]) -> None:
     if os.geteuid() != 0:
         raise CommandError("only root can change the cluster stack", rc=exit_codes.NO_PERMISSION)
     if arguments[1:] and not session.dry_run:
-        _take_step(session, arguments[2], wanted, directories)
+        _run_step(session, arguments[2], wanted, directories)
         return
-    document = Document.from_bytes(session.backend.read()) if status else told(lambda: stored_document(directories))
+    document = Document.from_bytes(session.backend.read()) if status else run_step(lambda: stored_document(directories))
     members = status.view.members if status and status.view else ()
-    if _parted(document) - {member.name for member in members}:
-        _go_on(session, wanted, status, document, directories)
+    if _marked_nodes(document) - {member.name for member in members}:
+        _resume_change(session, wanted, status, document, directories)
     elif status is None:
         raise CommandError("the cluster is not running on this node: run 'crm cluster start --all' first")
     elif status.engine == wanted:
@@ -89,7 +89,7 @@ def _status() -> Status | None:
     return ask_heartbeat(exit_codes.NO_PERMISSION)
 
 
-def _parted(document: Document) -> set[str]:
+def _marked_nodes(document: Document) -> set[str]:
     """Return the nodes that were marked for a stack change and have not rejoined since."""
     return {node.uname for node in nodes(document) if ENGINE in from_text(node.attributes.get(OTHER_MANAGER, ""))}
 
@@ -101,7 +101,10 @@ def _change(
     session: ShellSession, wanted: Engine, members: Sequence[Member], document: Document, directories: NodeDirectories
 ) -> None:
     names = list(voters(document))
-    against = [*_against_any(document, members), *(_against_heartbeat(document) if wanted == "heartbeat" else ())]
+    against = [
+        *_general_obstacles(document, members),
+        *(_native_stack_obstacles(document) if wanted == "heartbeat" else ()),
+    ]
     _refuse(against if session.dry_run else [*_outside_maintenance(document), *against])
     found = _on_all(names, wanted, "look")
     ring = _preview(session, wanted, document, dict(zip(names, map(str.split, found), strict=True)), directories)
@@ -110,7 +113,7 @@ def _change(
             session.warning(f"{finding.text}: {finding.remedy}")
         session.out("changes to the CIB:")
         return
-    has_person(session)
+    can_prompt(session)
     if not session.confirm(f"Restart the cluster on {', '.join(names)} with {wanted}? Resources keep running"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
     _on_all(names, wanted, "prepare", msgspec.json.encode(ring))
@@ -135,7 +138,7 @@ def _outside_maintenance(document: Document) -> Iterator[Finding]:
         )
 
 
-def _against_any(document: Document, members: Sequence[Member]) -> Iterator[Finding]:
+def _general_obstacles(document: Document, members: Sequence[Member]) -> Iterator[Finding]:
     if absent := sorted(set(voters(document)) - {member.name for member in members}):
         text = f"offline nodes ({', '.join(absent)}) would restart with the old stack and form a separate cluster"
         yield Finding(text, "start the cluster on these nodes, or remove them")
@@ -150,16 +153,16 @@ def _against_any(document: Document, members: Sequence[Member]) -> Iterator[Find
         )
 
 
-def _against_heartbeat(document: Document) -> Iterator[Finding]:
+def _native_stack_obstacles(document: Document) -> Iterator[Finding]:
     for each in document.root.iter("primitive", "template"):
-        if what := what_needs_corosync(each):
+        if what := corosync_dependent_service(each):
             yield Finding(f"resource {each.get('id')} is {what}, which requires Corosync", "stop and delete it first")
-    if model := told(engine_change.ring).quorum_device:
+    if model := run_step(engine_change.ring).quorum_device:
         yield Finding(
             f"a quorum device ({model}) is configured", "remove it first; you can replace it with an arbiter afterwards"
         )
     # sbd always joins a process group, and is restarted with the node.
-    if others := sorted(name for name in told(ring_groups.look) if not name.startswith((GROUP, "sbd:"))):
+    if others := sorted(name for name in run_step(ring_groups.query_groups) if not name.startswith((GROUP, "sbd:"))):
         yield Finding(
             f"other programs use Corosync (process groups {', '.join(others)})",
             "run 'corosync-cpgtool' to see on which nodes",
@@ -180,9 +183,9 @@ def _preview(
     directories: NodeDirectories,
 ) -> RingFiles:
     """Print the settings of the new stack, and return the files that all nodes need for it."""
-    config = told(lambda: engine_change.configuration(directories))
+    config = run_step(lambda: engine_change.configuration(directories))
     if wanted == "heartbeat":
-        corosync = told(engine_change.ring)
+        corosync = run_step(engine_change.ring)
         for node in corosync.nodes:
             session.out(f"{node.name or node.addresses[0]}: {', '.join(node.addresses)}")
         session.out(
@@ -193,7 +196,7 @@ def _preview(
         return RingFiles()
     ids = engine_files.node_ids([node for node in nodes(document) if node.uname in addresses])
     name = cluster_options(document).values.get("cluster-name") or "hacluster"
-    text = told(lambda: engine_files.corosync_conf(name, config, ids, addresses))
+    text = run_step(lambda: engine_files.corosync_conf(name, config, ids, addresses))
     for member, number in ids.items():
         session.out(f"{member}: id {number}, {', '.join(addresses[member])}")
     ports = f"one UDP port per link, starting at {PORT_DEFAULT}"
@@ -204,7 +207,7 @@ def _preview(
 def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"") -> list[str]:
     """Run a step on the nodes and return their output. Raise CommandError if any node fails."""
     results = run_on(names, [*_COMMAND, wanted, _STEP, step], _STEP_S_MAX, given)
-    if failed := tuple(f"  {ran.node}: {why(ran)}" for ran in results if ran.code):
+    if failed := tuple(f"  {ran.node}: {command_error_text(ran)}" for ran in results if ran.code):
         raise CommandError(f"not all nodes can switch to {wanted}; nothing was changed", failed)
     return [ran.out for ran in results]
 
@@ -212,7 +215,7 @@ def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"")
 # --- resuming an interrupted change
 
 
-def _go_on(
+def _resume_change(
     session: ShellSession, wanted: Engine, status: Status | None, document: Document, directories: NodeDirectories
 ) -> None:
     """Resume an interrupted change by switching this partition to `wanted`. The other nodes are unreachable."""
@@ -225,10 +228,10 @@ def _go_on(
     )
     if not stays:
         _refuse(list(_outside_maintenance(document)))
-        told(lambda: engine_change.refuse_unprepared(directories))
+        run_step(lambda: engine_change.refuse_unprepared(directories))
         if session.dry_run:
             return
-        has_person(session)
+        can_prompt(session)
         if not session.confirm(f"Restart the cluster on these nodes with {wanted}? Resources keep running"):
             raise CommandError("nothing was done: confirm at the prompt, or use -y")
         # Try to preserve the attributes set by agents. The existing marks already keep all nodes inactive.
@@ -248,7 +251,7 @@ def _go_on(
 
 def _unmark(session: ShellSession, document: Document, members: Sequence[Member]) -> None:
     """Remove the marks of a stack change after all nodes have rejoined."""
-    marked = _parted(document) & {member.name for member in members}
+    marked = _marked_nodes(document) & {member.name for member in members}
     if requests := [delete_node_attribute(node.id, OTHER_MANAGER) for node in nodes(document) if node.uname in marked]:
         session.backend.apply(requests)
 
@@ -259,12 +262,14 @@ def _unmark(session: ShellSession, document: Document, members: Sequence[Member]
 def _switch(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
     """Restart the nodes with the new stack and wait for this node. Raise CommandError if it fails to start."""
     session.info(f"restarting {', '.join(names)} with {wanted}; resources keep running")
-    for ran in run_on([name for name in names if not is_here(name)], [*_COMMAND, wanted, _STEP, "begin"], _STEP_S_MAX):
+    for ran in run_on(
+        [name for name in names if not is_local_node(name)], [*_COMMAND, wanted, _STEP, "begin"], _STEP_S_MAX
+    ):
         if ran.code:
-            session.warning(f"{ran.node}: {why(ran)}")
-    if _begin(wanted, directories).wait():
+            session.warning(f"{ran.node}: {command_error_text(ran)}")
+    if _spawn_switch(wanted, directories).wait():
         said = (directories.log / engine_change.LOG).read_text(errors="replace").splitlines()
-        raise CommandError(f"this node failed to start with {wanted}", (*said, *_ways_out(wanted, "here")))
+        raise CommandError(f"this node failed to start with {wanted}", (*said, *_recovery_hints(wanted, "here")))
 
 
 def _wait_for_all(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
@@ -272,21 +277,21 @@ def _wait_for_all(session: ShellSession, wanted: Engine, names: Sequence[str], d
     while missing:
         if _status() is None:
             raise CommandError(
-                "the cluster has stopped on this node: see its log for the reason", _ways_out(wanted, "here")
+                "the cluster has stopped on this node: see its log for the reason", _recovery_hints(wanted, "here")
             )
         if time.monotonic() > until:
             late = ", ".join(sorted(missing))
             text = f"{late} did not rejoin: see {directories.log / engine_change.LOG} there for the reason"
-            raise CommandError(text, _ways_out(wanted, f"on {late}"), exit_codes.TIMEOUT)
-        time.sleep(_LOOK_S)
+            raise CommandError(text, _recovery_hints(wanted, f"on {late}"), exit_codes.TIMEOUT)
+        time.sleep(_POLL_S)
         with suppress(ClientError), Client.connect() as client:
             view = client.messaging().view
-            missing = set(names) - set(view.names if view else ()) or _parted(Document.from_bytes(client.query()))
+            missing = set(names) - set(view.names if view else ()) or _marked_nodes(Document.from_bytes(client.query()))
     run_on(names, [*_COMMAND, wanted, _STEP, "forget"], _STEP_S_MAX)
     session.info(f"all nodes run with {wanted}: check 'crm status', then run 'crm maintenance off'")
 
 
-def _ways_out(wanted: Engine, where: str) -> tuple[str, ...]:
+def _recovery_hints(wanted: Engine, where: str) -> tuple[str, ...]:
     (other,) = (each for each in ENGINES if each != wanted)
     return (
         "nothing is started, stopped or fenced until all nodes use the same cluster stack",
@@ -298,10 +303,10 @@ def _ways_out(wanted: Engine, where: str) -> tuple[str, ...]:
 # --- steps that run on each node
 
 
-def _take_step(session: ShellSession, step: str, wanted: Engine, directories: NodeDirectories) -> None:
+def _run_step(session: ShellSession, step: str, wanted: Engine, directories: NodeDirectories) -> None:
     match step:
         case "look":
-            session.out(" ".join(engine_change.look(wanted, directories)))
+            session.out(" ".join(engine_change.check_can_switch(wanted, directories)))
         case "prepare":
             try:
                 ring = from_json(sys.stdin.buffer.read(4 << 20), RingFiles)
@@ -310,23 +315,23 @@ def _take_step(session: ShellSession, step: str, wanted: Engine, directories: No
             engine_change.prepare(wanted, ring, directories)
         case "begin":
             engine_change.refuse_unprepared(directories)
-            _begin(wanted, directories).returncode = 0  # detached: do not wait for the process
+            _spawn_switch(wanted, directories).returncode = 0  # detached: do not wait for the process
         case "switch":
             time.sleep(_ANSWER_S)
             document = stored_document(directories)
-            if not (_parted(document) and cluster_options(document).maintenance_mode):
+            if not (_marked_nodes(document) and cluster_options(document).maintenance_mode):
                 raise CommandError(
                     "this node was not switched, because its stored CIB does not record a stack change "
                     "in maintenance mode"
                 )
             engine_change.switch(wanted, directories)
         case "forget":
-            engine_change.forget(directories)
+            engine_change.clean_up(directories)
         case _:
             raise CommandError(f"engine: unknown step '{step}' for the internal option {_STEP}")
 
 
-def _begin(wanted: Engine, directories: NodeDirectories) -> subprocess.Popen[bytes]:
+def _spawn_switch(wanted: Engine, directories: NodeDirectories) -> subprocess.Popen[bytes]:
     """Start the `switch` step in a process that outlives the node's daemons and the user's login session."""
     with (directories.log / engine_change.LOG).open("wb") as log:
         command = [str(own_program()), *_COMMAND[1:], wanted, _STEP, "switch"]

@@ -6,10 +6,10 @@ import time
 
 from msgspec.structs import replace
 
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
-from manage.actions.asking_devices import FencingTest, ask_all_devices, known_node, too_slow
+from manage.actions.asking_devices import FencingTest, check_all_devices, known_node, slow_device_warnings
 from manage.actions.editing import ActionError
 from manage.actions.fencing_now import fence_now
 from manage.backend import own_name
@@ -25,9 +25,9 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
     if arguments and (len(arguments) != 2 or arguments[0] != _RESET):
         raise CommandError(f"expected no arguments, or {_RESET} NODE with the full node name")
     target = known_node(session.backend, arguments[1]) if arguments else ""
-    found = ask_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
+    found = check_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
     session.out("\n".join(table(found)))
-    for sentence in (*found.consequences, *too_slow(found, session.backend.parsed()), *_left_open(found)):
+    for sentence in (*found.consequences, *slow_device_warnings(found, session.backend.parsed()), *_unverified(found)):
         session.warning(sentence)
     if target:
         _reset(session, target, found)
@@ -51,7 +51,7 @@ def table(found: FencingTest) -> list[str]:
     return ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
 
 
-def _left_open(found: FencingTest) -> list[str]:
+def _unverified(found: FencingTest) -> list[str]:
     """Return warnings about everything that the test could not verify."""
     told = [f"no device was tested from {member}: {reason}" for member, reason in found.unasked.items()]
     if len(found.answers) == 1:
@@ -79,7 +79,7 @@ def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     if against and not session.force:
         text = f"{target} was not reset because that is not safe (-F resets it anyway)"
         raise CommandError(text, tuple(f"  {each}" for each in against))
-    if not _is_meant(session, target):
+    if not _is_confirmed(session, target):
         raise CommandError(f"{target} was not reset: type its full name at the prompt, or use -y")
     begun = time.monotonic()
     outcome = _fence(session, target)
@@ -100,11 +100,11 @@ def _is_reached(found: FencingTest, target: str) -> bool:
     return any(each.ok and is_same_node(each.target, target) for told in found.answers.values() for each in told)
 
 
-def _is_meant(session: ShellSession, target: str) -> bool:
+def _is_confirmed(session: ShellSession, target: str) -> bool:
     """Return whether the user confirms the reset, by typing the node name or with -y or -F."""
     if session.force or session.agree:
         return True
-    if session.decline or not has_person(session) or not session.interactive:
+    if session.decline or not can_prompt(session) or not session.interactive:
         return False
     assert session.ask is not None
     return session.ask("Type the name of the node to reset it: ").strip() == target

@@ -11,25 +11,25 @@ from msgspec import Struct, field
 from crmsh.levels import cluster_qdevice
 from crmsh.levels.cluster_join import (
     VALID,
-    about_corosync,
-    clear_up,
+    clean_exit_on_signal,
     confirm_corosync_files,
-    ending_in_order,
+    corosync_conflicts,
     finish,
     has_cluster,
-    minutes_of,
+    parse_minutes,
     print_invitation,
     refuse_findings,
     refuse_running,
+    roll_back_interrupted_join,
 )
-from crmsh.levels.confirmations import has_person, refuse_file, with_answers
+from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.addresses import is_link_local, on_device, plain
+from heartbeat.addresses import canonical_address, is_link_local, on_device
 from heartbeat.config.corosync_nodes import LINKS_MAX
 from heartbeat.config.engine import ENGINES
 from heartbeat.messages import Engine
 from host.corosync import here
-from host.joining.first_start import begin, first_files
+from host.joining.first_start import create_cluster, first_files
 from host.joining.inviting import VALID_MIN
 from host.joining.join_checks import about_name
 from host.joining.links import networks
@@ -37,14 +37,14 @@ from host.joining.machine import interfaces, other_software
 from host.joining.messages import Interface
 from host.joining.node_files import JoinFiles
 from ipc.directories import NodeDirectories
-from manage.actions.fencing_choice import choices
+from manage.actions.fencing_choice import suggest_agents
 
 NAME_DEFAULT = "hacluster"
 _NAME = re.compile(r"\w[\w .-]{0,62}")
 _NAMED, _LINK, _ENGINE = ("-n", "--name"), ("-i", "--interface"), "--engine"
 
 
-class _Wishes(Struct):
+class _InitOptions(Struct):
     """The parsed options of `crm cluster init`."""
 
     name: str = ""
@@ -53,10 +53,10 @@ class _Wishes(Struct):
     engine: Engine = "heartbeat"
 
 
-@with_answers
+@with_confirmation_flags
 def init(session: ShellSession, arguments: list[str]) -> None:
     """Create a cluster on this machine and print the join command for the next node."""
-    refuse_file(session)
+    require_live_cib(session)
     if cluster_qdevice.STAGE in arguments[:1] or any(
         word.partition("=")[0] in cluster_qdevice.OPTIONS for word in arguments
     ):
@@ -67,17 +67,17 @@ def init(session: ShellSession, arguments: list[str]) -> None:
             )
         cluster_qdevice.set_up(session, [word for word in arguments if word != cluster_qdevice.STAGE])
         return
-    wishes = _read(arguments)
+    wishes = _parse_arguments(arguments)
     on_corosync = wishes.engine == "corosync"
     if on_corosync and not here.is_installed():
         raise CommandError(f"Corosync is not installed: {here.INSTALL}")
     entrance = JoinFiles(NodeDirectories.from_environment())
-    clear_up(session, entrance)
+    roll_back_interrupted_join(session, entrance)
     refuse_running(session)
     if has_cluster() and not session.force:
         text = "this machine already belongs to a cluster: run 'crm cluster start' to start it"
         raise CommandError(f"{text}, or use -F to move its files aside and create a new cluster")
-    found = [*about_name(os.uname().nodename), *other_software(but_corosync=True), *about_corosync(wishes.engine)]
+    found = [*about_name(os.uname().nodename), *other_software(but_corosync=True), *corosync_conflicts(wishes.engine)]
     refuse_findings(session, found, "the cluster was not created")
     links = _links(session, wishes.links)
     if on_corosync and (len(links) > LINKS_MAX or any(is_link_local(link.address) for link in links)):
@@ -92,16 +92,16 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     if on_corosync:
         confirm_corosync_files(session)
     session.info("starting the cluster")
-    with ending_in_order():
-        begin(session.backend, entrance, links, name, wishes.engine)
+    with clean_exit_on_signal():
+        create_cluster(session.backend, entrance, links, name, wishes.engine)
     finish(session, entrance)
     session.info(f"the cluster '{name}' runs on {os.uname().nodename}")
-    _tell_fencing(session)
+    _warn_about_fencing(session)
     print_invitation(session, on_device(links[0].address, links[0].device), wishes.minutes)
 
 
-def _read(arguments: list[str]) -> _Wishes:
-    wishes, words = _Wishes(), iter(arguments)
+def _parse_arguments(arguments: list[str]) -> _InitOptions:
+    wishes, words = _InitOptions(), iter(arguments)
     for word in words:
         option, equals, value = word.partition("=")
         if option in (*_NAMED, *_LINK, VALID, _ENGINE):
@@ -115,7 +115,7 @@ def _read(arguments: list[str]) -> _Wishes:
         elif option == _ENGINE:
             wishes.engine = _engine(value)
         elif option == VALID:
-            wishes.minutes = minutes_of(value)
+            wishes.minutes = parse_minutes(value)
         else:
             expected = "-n NAME, -i NETWORK, --engine ENGINE, --valid MINUTES, -y or -F"
             raise CommandError(f"init: unknown option '{word}': expected {expected}")
@@ -131,7 +131,7 @@ def _engine(word: str) -> Engine:
 
 def _ask(session: ShellSession, question: str, default: str) -> str:
     """Prompt for a value. Return the default if the answer is empty or the session does not prompt."""
-    if session.agree or session.force or not has_person(session):
+    if session.agree or session.force or not can_prompt(session):
         return default
     assert session.ask is not None
     return session.ask(f"{question} (Enter: {default or 'none'}): ").strip() or default
@@ -145,12 +145,12 @@ def _links(session: ShellSession, named: Sequence[str]) -> list[Interface]:
         raise CommandError("no network interface is up and has an IP address: check with 'ip address'")
     if not named and len(found) > 1:
         session.out("\n".join(map(_described, found)))
-        if session.agree or not has_person(session):
+        if session.agree or not can_prompt(session):
             text = f"this machine is connected to {len(found)} networks: use -i to select the one that the nodes share"
             raise CommandError(text, (f"  crm cluster init -y -i {found[0].device}",))
         first = _ask(session, "Which network do the nodes share", found[0].device)
         named = [first, *filter(None, [_ask(session, "Second network, for redundancy", "")])]
-    links = [_named(word, every) for word in named] or found
+    links = [_find_interface(word, every) for word in named] or found
     if len({link.device for link in links}) < len(links):
         raise CommandError("the same network was given twice: a redundant link must use a different network")
     if len(links) == 1:
@@ -165,20 +165,23 @@ def _described(interface: Interface) -> str:
     return f"{interface.device}: {interface.address}, network {interface.network}"
 
 
-def _named(word: str, found: Sequence[Interface]) -> Interface:
+def _find_interface(word: str, found: Sequence[Interface]) -> Interface:
     """Return the interface that has the given name, address or network."""
     for interface in found:
         network = interface.network
-        if word in (interface.device, str(network)) or plain(word) in (interface.address, str(network.network_address)):
+        if word in (interface.device, str(network)) or canonical_address(word) in (
+            interface.address,
+            str(network.network_address),
+        ):
             return interface
     raise CommandError(
         f"this machine has no network '{word}': expected one of", tuple(f"  {_described(e)}" for e in found)
     )
 
 
-def _tell_fencing(session: ShellSession) -> None:
+def _warn_about_fencing(session: ShellSession) -> None:
     """Warn that fencing must be configured, and suggest a fence agent if one is detected."""
-    found = choices()
+    found = suggest_agents()
     text = "no resource will start until fencing is configured"
     if found:
         setup = f"when all nodes have joined, run 'crm cluster fence-setup' to set up {found[0].agent}: {found[0].why}"

@@ -11,27 +11,27 @@ from contextlib import contextmanager
 from cib.configuration import nodes
 from crmd.remote_access.authority_fetch import is_in_use
 from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
-from crmsh.levels.cluster_remote_nodes import refuse_here, tell_joined
-from crmsh.levels.confirmations import has_person, refuse_file, with_answers
+from crmsh.levels.cluster_remote_nodes import reject_on_remote_node, report_joined
+from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import on_device
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
 from heartbeat.corosync import ring_files
 from heartbeat.messages import Engine
 from host.joining import on_corosync, remote_service, service, shared_authority
-from host.joining.cluster_side import ClusterSide
-from host.joining.connection import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
+from host.joining.cluster_side import MemberAdmission
+from host.joining.connection import PORT_DEFAULT, InviterConnection, JoinRefused, NotTrusted, connect
 from host.joining.invitation import Kind
 from host.joining.inviting import VALID_MIN, VALID_MIN_MAX, invite, withdraw
 from host.joining.join_checks import about_name
-from host.joining.joining_node import JoinFindings, examine, has_joined, join_as_member, leave_no_trace
+from host.joining.joining_node import JoinFindings, examine, has_joined, join_as_member, roll_back_join
 from host.joining.joining_remote import join_as_remote
-from host.joining.machine import in_the_way_of_remote, other_software
+from host.joining.machine import other_software, remote_port_conflicts
 from host.joining.messages import Finding, RemoteOffer
 from host.joining.node_files import HA_CF, JoinFiles
-from host.joining.remote_side import refuse_earlier_versions, refuse_name
-from host.joining.token import JoinToken, NoToken
-from host.placing.errors import PlacingError
+from host.joining.remote_side import check_remote_name, refuse_earlier_versions
+from host.joining.token import InvalidToken, JoinToken
+from host.placing.errors import InstallError
 from host.placing.machine import claim
 from ipc.directories import NodeDirectories
 from manage.backend import BackendError
@@ -54,7 +54,7 @@ def add(session: ShellSession, arguments: list[str]) -> None:
             session.info(f"withdrew {count or 'no'} invitation{'' if count == 1 else 's'} issued by this node")
             return
         if option == VALID:
-            minutes = minutes_of(value if equals else next(words, ""))
+            minutes = parse_minutes(value if equals else next(words, ""))
         elif word in _KINDS:
             kind = "guest" if kind == "guest" else _KINDS[word]
         elif word.startswith("-") or names:
@@ -63,9 +63,9 @@ def add(session: ShellSession, arguments: list[str]) -> None:
             names.append(_name(word))
     if kind != "member" and not names:
         raise CommandError(f"add: --{kind} requires a node name, as in 'add --{kind} db7'")
-    refuse_here("add")
+    reject_on_remote_node("add")
     session.backend.client()  # fail early if the cluster is not running
-    links = ClusterSide(NodeDirectories.from_environment()).links()
+    links = MemberAdmission(NodeDirectories.from_environment()).links()
     if not links:
         raise CommandError("no cluster link is up on this node: check with 'heartbeat status'")
     if kind != "member":
@@ -77,7 +77,7 @@ def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
     """Distribute the certificates for remote nodes to all members, because any of them may run the connection."""
     refuse_earlier_versions(session.backend)
     document, members = session.backend.parsed(), session.backend.client().state().members
-    refuse_name(document, name, guest=kind == "guest")
+    check_remote_name(document, name, guest=kind == "guest")
     config = NodeDirectories.from_environment().config
     found = shared_authority.share(config, members, in_use=is_in_use(document))
     refuse_findings(session, found, f"{name} was not invited, because some members would be unable to connect to it")
@@ -94,7 +94,7 @@ def _name(word: str) -> str:
         raise CommandError(f"add: '{word}': expected {error.expected}") from None
 
 
-def minutes_of(word: str) -> int:
+def parse_minutes(word: str) -> int:
     """Parse the validity period of an invitation, in minutes. Raise CommandError if it is invalid."""
     try:
         return whole_number(word, 1, VALID_MIN_MAX)
@@ -126,11 +126,11 @@ def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence
         raise CommandError(f"{consequence} (use -F to proceed anyway)", tuple(refusing))
 
 
-def clear_up(session: ShellSession, entrance: JoinFiles) -> None:
+def roll_back_interrupted_join(session: ShellSession, entrance: JoinFiles) -> None:
     """Roll back the changes of an earlier join that was killed."""
     if entrance.is_open:
         session.info("an earlier join was interrupted: rolling back its changes")
-        leave_no_trace(entrance)
+        roll_back_join(entrance)
 
 
 def refuse_running(session: ShellSession) -> None:
@@ -153,7 +153,7 @@ def has_cluster() -> bool:
 def finish(session: ShellSession, entrance: JoinFiles) -> None:
     """Finish setting up a new node: keep the replaced files, install the command names, and enable start at boot."""
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
-    for kept in entrance.keep():
+    for kept in entrance.commit():
         is_of_cluster = not (is_remote or kept.startswith(str(ring_files.DIRECTORY)))
         session.info(
             f"the files {'of the previous cluster' if is_of_cluster else 'that were replaced'} are now in {kept}"
@@ -162,7 +162,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
         if aside := claim():
             names = f"{len(aside)} commands, such as {aside[0].name}, now run Pacekeeper's tools"
             session.info(f"{names}; the other packages' versions were renamed ({aside[0]}.distrib)")
-    except PlacingError as error:
+    except InstallError as error:
         session.warning(
             f"{error}: until 'pacekeeper place' succeeds, programs may call the tools of another cluster manager"
         )
@@ -171,13 +171,13 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
         session.warning(f"the cluster could not be enabled at boot: run '{command}' after each boot")
 
 
-@with_answers
+@with_confirmation_flags
 def join(session: ShellSession, arguments: list[str]) -> None:
     """Join this machine to the cluster that issued the token."""
-    refuse_file(session)
+    require_live_cib(session)
     if len(arguments) != 2:
         raise CommandError("join: expected ADDRESS TOKEN, as printed by 'crm cluster add' on a cluster node")
-    where, token = place_of(arguments[0]), _token(arguments[1])
+    where, token = parse_endpoint(arguments[0]), _token(arguments[1])
     entrance = JoinFiles(NodeDirectories.from_environment())
     here = os.uname().nodename
     if entrance.is_open and session.dry_run:
@@ -186,19 +186,19 @@ def join(session: ShellSession, arguments: list[str]) -> None:
         session.info(f"{here} has already joined")
         finish(session, entrance)
         return
-    clear_up(session, entrance)
+    roll_back_interrupted_join(session, entrance)
     if not is_remote_machine(NodeDirectories.from_environment().config):
         refuse_running(session)
     nothing = f"{here} has not joined, and nothing was changed"
     refuse_findings(session, [*about_name(here), *other_software(but_corosync=True)], nothing)
     try:
-        with ending_in_order(), connect(*where, token) as inviting:
+        with clean_exit_on_signal(), connect(*where, token) as inviting:
             session.info("comparing this machine with the cluster nodes and testing the network")
             examined = examine(inviting, token, session.info)
             offer = examined.welcome.remote
             refuse_findings(
                 session,
-                [*examined.findings, *_about_role(offer, nothing), *about_corosync(examined.welcome.engine)],
+                [*examined.findings, *_check_node_type(offer, nothing), *corosync_conflicts(examined.welcome.engine)],
                 nothing,
             )
             if session.dry_run:
@@ -207,7 +207,7 @@ def join(session: ShellSession, arguments: list[str]) -> None:
                 _join(session, inviting, examined, entrance)
             else:
                 _join_as_remote(session, inviting, offer, entrance)
-    except RefusedThere as error:
+    except JoinRefused as error:
         raise CommandError(f"{nothing}: {error}") from None
     except NotTrusted as error:
         raise CommandError(
@@ -223,15 +223,15 @@ def join(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"{nothing}: {where[0]} does not respond ({error})", (more,)) from None
     finish(session, entrance)
     if offer is not None:
-        tell_joined(session, offer, examined.welcome.cluster or "the cluster")
+        report_joined(session, offer, examined.welcome.cluster or "the cluster")
 
 
-def about_corosync(engine: Engine) -> list[Finding]:
+def corosync_conflicts(engine: Engine) -> list[Finding]:
     """Return the conflicts between a local Corosync installation and the chosen cluster stack.
 
     The Corosync package starts the daemon with a default configuration, which is no conflict for the Corosync stack.
     """
-    if engine == "corosync" and on_corosync.strangers_conf() is None:
+    if engine == "corosync" and on_corosync.foreign_conf() is None:
         return []
     others = set(other_software(but_corosync=True))
     return [each for each in other_software(only_running=engine == "corosync") if each not in others]
@@ -239,8 +239,8 @@ def about_corosync(engine: Engine) -> list[Finding]:
 
 def confirm_corosync_files(session: ShellSession) -> None:
     """Ask before replacing another cluster's corosync.conf. Raise CommandError if the user does not confirm."""
-    path = on_corosync.strangers_conf()
-    has_person(session)
+    path = on_corosync.foreign_conf()
+    can_prompt(session)
     if path is not None and not session.confirm(f"{path} belongs to another cluster. Move it and its key aside?"):
         raise CommandError(
             f"{path} belongs to another cluster; nothing was changed. Confirm at the prompt or use -y to move it aside",
@@ -248,7 +248,7 @@ def confirm_corosync_files(session: ShellSession) -> None:
         )
 
 
-def _about_role(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
+def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
     """Return the obstacles to joining as a remote node.
 
     Raise CommandError if a member is invited as a remote node, or the reverse.
@@ -265,20 +265,22 @@ def _about_role(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
             f"run 'crm cluster leave' first, or remove {directories.config / HA_CF} if that cluster no longer exists"
         )
         raise CommandError(f"{nothing}: it is a member of a cluster, but the token is for a remote node: {way_out}")
-    return [] if remote_service.process(directories) else list(in_the_way_of_remote(offer.port))
+    return [] if remote_service.process(directories) else list(remote_port_conflicts(offer.port))
 
 
-def _join_as_remote(session: ShellSession, inviting: Host, offer: RemoteOffer, entrance: JoinFiles) -> None:
-    has_person(session)
+def _join_as_remote(
+    session: ShellSession, inviting: InviterConnection, offer: RemoteOffer, entrance: JoinFiles
+) -> None:
+    can_prompt(session)
     text = "this machine is already a remote node. Installing the new certificate stops it and moves its resources away"
     if remote_service.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Continue?"):
         raise CommandError(f"{text}. Nothing was changed: confirm at the prompt, or use -y")
     join_as_remote(inviting, offer, entrance, session.info)
 
 
-def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entrance: JoinFiles) -> None:
+def _join(session: ShellSession, inviting: InviterConnection, examined: JoinFindings, entrance: JoinFiles) -> None:
     welcome, here = examined.welcome, os.uname().nodename
-    has_person(session)
+    can_prompt(session)
     if welcome.replaceable:
         text = f"the cluster already has an offline node named {here}"
         question = f"{text}. Is that node permanently powered off, and should this machine replace it?"
@@ -297,7 +299,7 @@ def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entranc
 
 
 @contextmanager
-def ending_in_order() -> Iterator[None]:
+def clean_exit_on_signal() -> Iterator[None]:
     """Turn SIGINT, SIGTERM and SIGHUP into SystemExit, so that the command can finish rolling back its changes."""
 
     def end(number: int, _: object) -> None:
@@ -314,7 +316,7 @@ def ending_in_order() -> Iterator[None]:
             signal.signal(number, handler)
 
 
-def place_of(word: str) -> tuple[str, int]:
+def parse_endpoint(word: str) -> tuple[str, int]:
     """Parse `ADDRESS`, `ADDRESS:PORT` or `[ADDRESS]:PORT` into a host and a port."""
     if bracketed := re.fullmatch(r"\[(.*)\](?:(:)(.*))?", word):
         address, colon, port = bracketed.groups("")
@@ -329,5 +331,5 @@ def place_of(word: str) -> tuple[str, int]:
 def _token(word: str) -> JoinToken:
     try:
         return JoinToken.parse(word)
-    except NoToken as error:
+    except InvalidToken as error:
         raise CommandError(f"invalid token: {error}") from None

@@ -8,14 +8,14 @@ from cib.configuration import voters
 from crmd.client import ClientError
 from crmd.remote_access.machines import is_remote_machine
 from crmsh.levels import cluster_on_corosync, cluster_remote_nodes
-from crmsh.levels.confirmations import has_person, with_answers
+from crmsh.levels.confirmations import can_prompt, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
 from heartbeat.config.ha_cf_values import BadValue, host
 from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
 from host.corosync import here
 from host.corosync.rollout import Rollout
-from host.joining.node_removal import leave_for_good
+from host.joining.node_removal import leave_cluster
 from ipc.directories import NodeDirectories
 from manage.actions.editing import edit
 from manage.actions.nodes import change_attribute, remove_node
@@ -32,7 +32,7 @@ def change_files(session: ShellSession, change: FileChange) -> None:
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-@with_answers
+@with_confirmation_flags
 def leave(session: ShellSession, arguments: list[str]) -> None:
     """Move this node's resources away and remove the node from the cluster permanently."""
     if arguments:
@@ -48,26 +48,26 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"{name} is the only node and cannot leave: run 'crm cluster stop' to stop the cluster")
     if not session.force:
         refuse_loss_of_fencing(session.backend.parsed(), [name])
-    has_person(session)
+    can_prompt(session)
     if not session.confirm(f"Move all resources off {name} and remove it from the cluster permanently?"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
     on_corosync = here.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
     if name in known:
-        empty(session, name, session.force)
+        evacuate_node(session, name, session.force)
         edit(session.backend, partial(remove_node, name=name), session.force)
     if on_corosync:
         rollout = Rollout(session.backend.client())
         rollout.remove(name)
-        cluster_on_corosync.tell_off(session, rollout.off)
+        cluster_on_corosync.warn_offline_nodes(session, rollout.off)
     else:
         change_files(session, RemoveNode(name))
-    leave_for_good(NodeDirectories.from_environment())
+    leave_cluster(NodeDirectories.from_environment())
     session.info(f"{name} has left the cluster")
 
 
-def empty(session: ShellSession, name: str, force: bool) -> None:
+def evacuate_node(session: ShellSession, name: str, force: bool) -> None:
     """Put a node in standby and wait for its resources to move.
 
     If a resource remains and `force` is not set, end the standby and raise CommandError.

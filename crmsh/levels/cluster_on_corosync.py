@@ -19,7 +19,7 @@ from manage.backend import BackendError
 TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
 
 
-def tell_off(session: ShellSession, off: Sequence[str]) -> None:
+def warn_offline_nodes(session: ShellSession, off: Sequence[str]) -> None:
     """Print how to update each node that was offline when the node list changed."""
     for name in off:
         ways = f"run 'crm corosync pull {os.uname().nodename}' on that node, or 'crm cluster add {name}' on this one"
@@ -29,12 +29,12 @@ def tell_off(session: ShellSession, off: Sequence[str]) -> None:
 def address(session: ShellSession, old: str, new: str) -> None:
     """Replace a node address in corosync.conf on all members, or only locally if this node is stopped."""
     root = here.read_root()
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         holder = node_list.holder_of(root, old)
         if holder is None:
             raise BadConf(f"no node has the address {old}")
         name, link = holder[0].name, holder[1]
-        own = node_list.newer(node_list.with_address(here.read_text(), name, link, new))
+        own = node_list.with_next_version(node_list.with_address(here.read_text(), name, link, new))
     try:
         client = session.backend.client()
     except BackendError:
@@ -60,7 +60,7 @@ def timing(session: ShellSession, arguments: list[str]) -> None:
     """Print the token timeout, or set it on all nodes."""
     match arguments:
         case []:
-            _tell_times(session, Rollout(session.backend.client()))
+            _print_timeouts(session, Rollout(session.backend.client()))
         case ["set", word]:
             _set_token(session, _token(word))
         case _:
@@ -79,14 +79,14 @@ def _token(word: str) -> int:
     return token_ms
 
 
-def _tell_times(session: ShellSession, rollout: Rollout) -> None:
+def _print_timeouts(session: ShellSession, rollout: Rollout) -> None:
     for node, ring in rollout.rings.items():
         lost = (
             "an unresponsive node is declared lost after "
             f"{timeouts.Timeouts(ring.token_ms, ring.consensus_ms).deadtime_ms}ms"
         )
         session.out(f"{node}: token {ring.token_ms}ms, consensus {ring.consensus_ms}ms: {lost}")
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         more_ms = timeouts.coefficient_ms(rollout.root)
         if more_ms and len(node_list.listed(rollout.root)) > 2:
             session.info(f"Corosync adds {more_ms}ms to the configured token timeout for each node beyond two")

@@ -7,28 +7,28 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from crmsh.levels.cluster_on_corosync import tell_off
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.cluster_on_corosync import warn_offline_nodes
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, host, whole_number
 from host.corosync import here, node_list, quorum_device
 from host.corosync.quorum_device import Device
 from host.corosync.rollout import Rollout
 from ipc.distribution import this_family
-from manage.actions.other_nodes import run_on, why
+from manage.actions.other_nodes import command_error_text, run_on
 
 STAGE = "qdevice"
 _HOST, _PORT, _TIE_BREAKER = "--qnetd-hostname", "--qdevice-port", "--qdevice-tie-breaker"
 _CHOICES = {"--qdevice-algo": ("algorithm", "ffsplit", "lms"), "--qdevice-tls": ("tls", "on", "off", "required")}
 OPTIONS = (_HOST, _PORT, _TIE_BREAKER, *_CHOICES)
-_START_S, _VOTES_S, _LOOK_S = 120.0, 60.0, 0.3
+_START_S, _VOTES_S, _POLL_S = 120.0, 60.0, 0.3
 _START = ("crm", "cluster", "start")
 """On a running node, this command starts or stops corosync-qdevice to match corosync.conf."""
 
 
 def set_up(session: ShellSession, arguments: list[str]) -> None:
     """Add a quorum device to a running cluster."""
-    device = _read(arguments)
+    device = _parse_arguments(arguments)
     rollout = _whole_cluster(session)
     members = list(rollout.rings)
     if rollout.root.below("quorum.device") and quorum_device.with_device(rollout.text, device) != rollout.text:
@@ -63,13 +63,13 @@ def remove(session: ShellSession, *, agreed: bool) -> None:
     rollout = _whole_cluster(session, allow_offline=session.force)
     if not rollout.root.below("quorum.device"):
         raise CommandError("the cluster has no quorum device")
-    has_person(session)
+    can_prompt(session)
     if not (session.dry_run or agreed or session.confirm("Remove the quorum device?")):
         raise CommandError("nothing was removed: confirm at the prompt, or use -y")
 
     def edited(text: str) -> str:
         # A higher config_version keeps an offline node from joining with its old votes.
-        return quorum_device.without_device(node_list.newer(text) if rollout.off else text)
+        return quorum_device.without_device(node_list.with_next_version(text) if rollout.off else text)
 
     rollout.change(edited, trial=session.dry_run)
     if not session.dry_run:
@@ -79,7 +79,7 @@ def remove(session: ShellSession, *, agreed: bool) -> None:
             "the quorum device was removed from corosync.conf, but corosync-qdevice is still running",
         )
         session.info("the quorum device was removed")
-        tell_off(session, rollout.off)
+        warn_offline_nodes(session, rollout.off)
 
 
 def _whole_cluster(session: ShellSession, *, allow_offline: bool = False) -> Rollout:
@@ -95,7 +95,7 @@ def _whole_cluster(session: ShellSession, *, allow_offline: bool = False) -> Rol
 
 
 def _on_all(members: Sequence[str], command: Sequence[str], otherwise: str) -> None:
-    if failed := [f"  {ran.node}: {why(ran)}" for ran in run_on(members, command, _START_S) if ran.code]:
+    if failed := [f"  {ran.node}: {command_error_text(ran)}" for ran in run_on(members, command, _START_S) if ran.code]:
         raise CommandError(otherwise, tuple(failed))
 
 
@@ -110,10 +110,10 @@ def _wait_for_votes(session: ShellSession, device: Device) -> None:
                 "cluster remove --qdevice'",
             )
             raise CommandError(f"{device.host} does not vote for {', '.join(without)}", ways)
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
 
 
-def _read(arguments: list[str]) -> Device:
+def _parse_arguments(arguments: list[str]) -> Device:
     device, words = Device(""), iter(arguments)
     for word in words:
         option, equals, value = word.partition("=")

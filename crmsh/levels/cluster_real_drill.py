@@ -16,8 +16,8 @@ from cib.configuration import voteless_nodes, voters
 from crmd.client import names_server
 from crmd.drill_mark import KINDS, Kind
 from crmd.incidents.records import Step
-from crmsh.levels.confirmations import FORCE, has_person, refuse_file
-from crmsh.levels.framework import TRY_OUT, YES, CommandError, ShellSession
+from crmsh.levels.confirmations import FORCE, can_prompt, require_live_cib
+from crmsh.levels.framework import DRY_RUN_OPTIONS, YES, CommandError, ShellSession
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.drill.real import conduct, report
@@ -30,7 +30,7 @@ _USAGE = "drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]… [--json]
 COMMANDS_MAX = 32
 
 
-class _Asked(msgspec.Struct):
+class _DrillOptions(msgspec.Struct):
     kind: Kind
     node: str
     commands: list[str]
@@ -39,13 +39,13 @@ class _Asked(msgspec.Struct):
 
 def drill(session: ShellSession, arguments: list[str]) -> None:
     """Check the preconditions, ask for confirmation, run the live drill and print its report."""
-    asked = _read(arguments)
-    refuse_file(session)
+    asked = _parse_arguments(arguments)
+    require_live_cib(session)
     if names_server() or not os.access(NodeDirectories.from_environment().state, os.W_OK):
         raise CommandError("a live drill must be run as root on a cluster node", rc=exit_codes.INSUFFICIENT_PRIVILEGES)
     node = _known(session, asked.node)
     plan = _prepared(session, asked, node)
-    is_tried = session.dry_run or any(word in TRY_OUT for word in asked.flags)
+    is_tried = session.dry_run or any(word in DRY_RUN_OPTIONS for word in asked.flags)
     (session.out_stream if is_tried else session.err_stream).write("\n".join(report.announcement(plan)) + "\n")
     for sentence in plan.readiness.remarks:
         session.warning(sentence)
@@ -53,13 +53,13 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         session.info("all preconditions for the drill are met; nothing was done")
         return
     if not (session.agree or session.force or any(word in (*YES, *FORCE) for word in asked.flags)):
-        if not _is_meant(session, node):
+        if not _is_confirmed(session, node):
             raise CommandError(f"nothing was done: type the full name of {node} at the prompt, or use -y")
-        plan = _still(plan, _prepared(session, asked, node))
-    _carry_out(session, plan, as_json="--json" in asked.flags)
+        plan = _require_same_prediction(plan, _prepared(session, asked, node))
+    _run_drill(session, plan, as_json="--json" in asked.flags)
 
 
-def _read(arguments: list[str]) -> _Asked:
+def _parse_arguments(arguments: list[str]) -> _DrillOptions:
     steps: list[tuple[Kind, str]] = []
     commands, flags, words = [], [], iter(arguments)
     for word in words:
@@ -73,7 +73,7 @@ def _read(arguments: list[str]) -> _Asked:
                 steps.append((kind, value))
             else:
                 commands.append(value)
-        elif word in ("--json", *YES, *FORCE, *TRY_OUT):
+        elif word in ("--json", *YES, *FORCE, *DRY_RUN_OPTIONS):
             flags.append(word)
         else:
             raise CommandError(f"drill: unknown argument '{word}': {_USAGE}")
@@ -81,7 +81,7 @@ def _read(arguments: list[str]) -> _Asked:
         raise CommandError(f"drill: expected one of --move, --stop and --reset, with one node: {_USAGE}")
     if len(commands) > COMMANDS_MAX:
         raise CommandError(f"drill: --ask is given {len(commands)} times, expected {COMMANDS_MAX} at most")
-    return _Asked(*steps[0], commands, flags)
+    return _DrillOptions(*steps[0], commands, flags)
 
 
 def _known(session: ShellSession, name: str) -> str:
@@ -93,7 +93,7 @@ def _known(session: ShellSession, name: str) -> str:
     return found
 
 
-def _prepared(session: ShellSession, asked: _Asked, node: str) -> Plan:
+def _prepared(session: ShellSession, asked: _DrillOptions, node: str) -> Plan:
     plan = conduct.prepare(session.backend, asked.kind, node, asked.commands, _user(), session.info)
     if plan.objections:
         raise CommandError("cannot start the drill:", tuple(f"  {each}" for each in plan.objections))
@@ -110,13 +110,13 @@ def _prepared(session: ShellSession, asked: _Asked, node: str) -> Plan:
     return plan
 
 
-def _is_meant(session: ShellSession, node: str) -> bool:
-    if session.decline or not has_person(session) or not session.interactive or session.ask is None:
+def _is_confirmed(session: ShellSession, node: str) -> bool:
+    if session.decline or not can_prompt(session) or not session.interactive or session.ask is None:
         return False
     return session.ask("Type the name of the node to begin: ").strip() == node
 
 
-def _still(agreed: Plan, now: Plan) -> Plan:
+def _require_same_prediction(agreed: Plan, now: Plan) -> Plan:
     """Return the new plan, or raise CommandError if the prediction changed while the prompt was waiting."""
     then, later = (
         {(one.service, one.before, one.after) for one in each.readiness.loss.fates} for each in (agreed, now)
@@ -128,16 +128,16 @@ def _still(agreed: Plan, now: Plan) -> Plan:
     return now
 
 
-def _carry_out(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
+def _run_drill(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
     def tell(step: Step) -> None:
         with suppress(OSError):  # the terminal may have been connected through a virtual IP that moved
             session.info(f"{time.strftime('%H:%M:%S', time.localtime(step.at // 1000))} {step.text}")
 
     running = conduct.Drill(plan, tell)
-    with _signals(running.break_off):
+    with _signals(running.abort):
         told = running.run()
         try:
-            kept = f"the report was saved to {conduct.keep(told)}"
+            kept = f"the report was saved to {conduct.save_report(told)}"
         except (Failure, OSError) as error:
             kept = f"the report could not be saved: {error}"
     session.out(msgspec.json.format(msgspec.json.encode(told)).decode() if as_json else "\n".join(report.lines(told)))

@@ -11,16 +11,16 @@ from cib.tree.xml import children, descendants
 from cib.typed.status_view import remote_state
 from crmd.client import ClientError
 from crmd.remote_access.machines import is_remote_machine
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
 from host.joining import remote_service
 from host.joining.messages import RemoteOffer
-from host.joining.node_removal import put_away_remote
+from host.joining.node_removal import deconfigure_remote
 from host.joining.remote_side import remote_names
 from ipc.directories import NodeDirectories
 from manage.actions.editing import edit
-from manage.actions.nodes import forget_node_status, remove_node
+from manage.actions.nodes import delete_node_status, remove_node
 from manage.actions.parameters import find_resource, set_parameter
 from manage.backend import BackendError
 from manage.configuration.removing import remove_object
@@ -31,18 +31,18 @@ CONNECTED_S = 20.0
 _OF_GUESTS = ("remote-node", "remote-addr", "remote-port", "remote-connect-timeout", "remote-allow-migrate")
 
 
-def is_this_machine() -> bool:
+def runs_on_remote_node() -> bool:
     """Whether this machine is a remote node."""
     return is_remote_machine(NodeDirectories.from_environment().config)
 
 
-def refuse_here(command: str) -> None:
+def reject_on_remote_node(command: str) -> None:
     """Raise CommandError if this machine is a remote node."""
-    if is_this_machine():
+    if runs_on_remote_node():
         raise CommandError(f"{command}: this machine is a remote node: run the command on a cluster node")
 
 
-def among(session: ShellSession, names: list[str]) -> list[str]:
+def filter_remote_nodes(session: ShellSession, names: list[str]) -> list[str]:
     """Return the remote nodes among `names`, or an empty list if the cluster is unreachable."""
     try:
         remotes = remote_names(session.backend.parsed())
@@ -51,7 +51,7 @@ def among(session: ShellSession, names: list[str]) -> list[str]:
     return [name for name in names if name in remotes]
 
 
-def serve(session: ShellSession, action: str) -> None:
+def control_service(session: ShellSession, action: str) -> None:
     """Start, stop, restart, enable or disable the remote node daemon on this machine."""
     directories = NodeDirectories.from_environment()
     if action in ("stop", "restart"):
@@ -66,7 +66,7 @@ def serve(session: ShellSession, action: str) -> None:
         )
 
 
-def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None:
+def report_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None:
     """Wait briefly for the cluster to connect to this new remote node, and report the result."""
     if not offer.is_connected:
         setting = f"meta remote-node={offer.node} remote-addr=ADDRESS"
@@ -91,16 +91,16 @@ def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None
 
 def leave(session: ShellSession) -> None:
     """Stop this remote node and remove its certificate. A remote node cannot remove itself from the CIB."""
-    has_person(session)
+    can_prompt(session)
     if not session.confirm("Move all resources off this remote node and remove its certificate permanently?"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
-    put_away_remote(NodeDirectories.from_environment())
+    deconfigure_remote(NodeDirectories.from_environment())
     session.info(
         "this machine has left the cluster; if it is still listed, run 'crm cluster remove NODE' on a cluster node"
     )
 
 
-def forget(session: ShellSession, name: str, force: bool) -> None:
+def remove_remote_node(session: ShellSession, name: str, force: bool) -> None:
     """Remove an idle remote node from the configuration and status, which revokes its certificate."""
     known = remote_nodes(session.backend.parsed()).get(name)
     if known is not None and not known.launcher and session.backend.live and not session.dry_run:
@@ -115,7 +115,7 @@ def forget(session: ShellSession, name: str, force: bool) -> None:
         if session.backend.live and not session.dry_run:
             wait_until_idle(session)
     edit(session.backend, partial(_remove_entry, name=name), force)
-    forget_node_status(session.backend, name, name)
+    delete_node_status(session.backend, name, name)
     if not session.dry_run:
         session.info(
             f"{name} was removed and its certificate is no longer valid; run 'crm cluster leave' on that machine"

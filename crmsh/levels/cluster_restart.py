@@ -10,7 +10,7 @@ from crmsh.levels.framework import CommandError, ShellSession
 from host.corosync import here
 from host.restarting.facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
-from manage.actions.other_nodes import is_here
+from manage.actions.other_nodes import is_local_node
 from manage.backend import BackendError
 
 
@@ -20,7 +20,7 @@ def check(session: ShellSession, nodes: Sequence[str]) -> bool:
     Return False if the cluster cannot be reached from here, so that the nodes have to check for themselves.
     """
     own, on_corosync = os.uname().nodename, here.is_engine()
-    names = [own if is_here(name) else name for name in nodes] or [own]
+    names = [own if is_local_node(name) else name for name in nodes] or [own]
     try:
         facts = gather(session.backend.client())
     except (BackendError, ClientError):

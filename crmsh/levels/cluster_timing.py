@@ -14,7 +14,7 @@ from heartbeat.file_changes import TimesNow
 from host.corosync import here
 from ipc import exit_codes
 from manage.actions.timing import keepalive_for, measure, missing_ms, propose, set_times, times_of, worst_of
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 
 DEADTIME_MS_LEAST = 50
 
@@ -27,7 +27,7 @@ def timing(session: ShellSession, arguments: list[str]) -> None:
     try:
         match arguments:
             case []:
-                _tell(session, session.backend.client())
+                _show_measurements(session, session.backend.client())
             case ["set"] | ["set", _]:
                 _set(session, _deadtime(arguments[1]) if arguments[1:] else None)
             case ["off"]:
@@ -53,7 +53,7 @@ def _deadtime(word: str) -> int:
     return deadtime_ms
 
 
-def _tell(session: ShellSession, client: Client) -> None:
+def _show_measurements(session: ShellSession, client: Client) -> None:
     nodes, off = times_of(client)
     if idle := [name for name, times in nodes.items() if times.days is None]:
         if session.dry_run:
@@ -68,7 +68,7 @@ def _tell(session: ShellSession, client: Client) -> None:
     proposal = propose(nodes)
     if left_ms := missing_ms(nodes):
         session.info(
-            f"run this command again in {in_words(-(-left_ms // 60_000) * 60)}: a proposal requires one hour "
+            f"run this command again in {human_duration(-(-left_ms // 60_000) * 60)}: a proposal requires one hour "
             "of measurements"
         )
     else:
@@ -94,7 +94,7 @@ def _table(nodes: Mapping[str, TimesNow]) -> str:
         at = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(worst.pause_at))
         pause = f"{worst.pause_ms} ms at {at}" if worst.pause_at else "-"
         trip = f"{worst.round_trip_us / 1000:.1f} ms to {worst.peer}" if worst.peer else "-"
-        measured = in_words(worst.measured_ms // 1000)
+        measured = human_duration(worst.measured_ms // 1000)
         rows.append((name, f"{times.keepalive_ms}ms", f"{times.deadtime_ms}ms", measured, pause, trip))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)

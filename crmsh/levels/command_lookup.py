@@ -41,11 +41,11 @@ def find(level: Level, words: Sequence[str]) -> FoundCommand:
             return FoundCommand(level, place=place, everywhere=word)
         if level.is_object is not None and level.is_object(word) and word not in level.commands:
             return FoundCommand(level, place=place, keyword=word)
-        name = meant_name(level, word)
+        name = resolve_name(level, word)
         if name in level.commands:
             return FoundCommand(level, level.commands[name], place)
         below = level_below(level, name) if name else None
-        if below is None and (keyword := begun_keyword(level, word)):
+        if below is None and (keyword := expand_keyword(level, word)):
             return FoundCommand(level, place=place, keyword=keyword)
         if below is None:
             return FoundCommand(level, place=place, unknown=True)
@@ -53,7 +53,7 @@ def find(level: Level, words: Sequence[str]) -> FoundCommand:
     return FoundCommand(level, place=len(words))
 
 
-def meant_name(level: Level, word: str) -> str:
+def resolve_name(level: Level, word: str) -> str:
     """Return the command or level that `word` names, or "".
 
     Try an exact match, an alias, a unique prefix and a unique subsequence, in that order.
@@ -71,9 +71,9 @@ def meant_name(level: Level, word: str) -> str:
     return ""
 
 
-def begun_keyword(level: Level, word: str) -> str:
+def expand_keyword(level: Level, word: str) -> str:
     """Return the object keyword that `word` uniquely abbreviates, or "" if there is none or a command matches."""
-    if level.is_object is None or not word or meant_name(level, word):
+    if level.is_object is None or not word or resolve_name(level, word):
         return ""
     found = [known for known in KEYWORDS if known.startswith(word)]
     return found[0] if len(found) == 1 else ""

@@ -39,14 +39,14 @@ else:
 def enter_line(session: ShellSession, line: str, words: list[Word] | None = None) -> None:
     """Add an object definition or a comment to the working copy. Pass `words` if the line is already split."""
     if line.startswith("resource"):
-        _heed_old_word(session, line)
+        _check_resource_keyword(session, line)
     session.copy.enter(line, words)
-    session.tell_notices()
+    session.print_notices()
     if session.interactive and not session.by_line and session.preference("check-frequency") == "always":
-        configure_commit.tell_agents_doubts(session, line)
+        configure_commit.warn_about_parameters(session, line)
 
 
-def _heed_old_word(session: ShellSession, line: str) -> None:
+def _check_resource_keyword(session: ShellSession, line: str) -> None:
     """Reject lines such as `resource start vip`, which are meant for the `resource` level.
 
     In `configure`, `resource` is an old synonym for `primitive`.
@@ -87,13 +87,13 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
     if not names:
         raise CommandError("delete: expected the ids of objects")
     session.copy.delete(list(dict.fromkeys(names)), force)
-    session.tell_notices()
+    session.print_notices()
 
 
 def rename(session: ShellSession, arguments: list[str]) -> None:
     """Change the id of an object."""
     session.copy.rename(arguments[0], arguments[1], session.force)
-    session.tell_notices()
+    session.print_notices()
 
 
 def modgroup(session: ShellSession, arguments: list[str]) -> None:
@@ -107,7 +107,7 @@ def modgroup(session: ShellSession, arguments: list[str]) -> None:
         session.copy.modify_group(arguments[0], "add", arguments[2], arguments[3], arguments[4])
     else:
         raise CommandError(f"usage: {usage}")
-    session.tell_notices()
+    session.print_notices()
 
 
 def set_value(session: ShellSession, arguments: list[str]) -> None:

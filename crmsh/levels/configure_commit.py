@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.dry_run import try_out
+from crmsh.levels.dry_run import run_dry
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.waiting import followed
+from crmsh.levels.waiting import reporting_outcome
 from ipc.on_demand import on_demand
 from manage.backend import BackendError
 from manage.configuration.agents_check import SHORT_TIMEOUT, as_warnings, check_agent
 from manage.configuration.before_commit import consequences, problems, stopped_by
 from manage.configuration.commit import Conflict
 from manage.configuration.commit import commit as write
-from manage.configuration.removed_while_running import fate_of, let_go
+from manage.configuration.removed_while_running import predict_removal, removed_running_primitives
 from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.words import split_words
@@ -24,7 +24,7 @@ else:
     configure_load_save = on_demand("crmsh.levels.configure_load_save")
 
 
-def tell_agents_doubts(session: ShellSession, line: str) -> None:
+def warn_about_parameters(session: ShellSession, line: str) -> None:
     """Warn immediately about parameter problems in a primitive that was entered at the prompt."""
     # Check only this primitive, because the user may paste hundreds of lines.
     element = session.copy.find(next((word.text for word in split_words(line)[1:2]), ""))
@@ -79,7 +79,7 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     if errors and force:
         session.info("commit forced")
         session.failed = failed
-    agreed = _lets_go(session, force)
+    agreed = _confirm_removed_resources(session, force)
     if session.interactive and not _accepts_plan(session, agreed):
         raise CommandError(f"not committed{'' if session.by_line else _PENDING}")
     write_copy(session, force)
@@ -92,7 +92,7 @@ def write_copy(session: ShellSession, force: bool) -> None:
     except Conflict as error:
         session.copy.note_refusal()
         if session.by_line or not session.interactive:
-            configure_load_save.keep_refused(session, [])
+            configure_load_save.save_rejected_changes(session, [])
         raise CommandError(str(error)) from None
     except BackendError as error:
         session.copy.note_refusal()
@@ -100,17 +100,19 @@ def write_copy(session: ShellSession, force: bool) -> None:
     session.drop_copy()
 
 
-def _lets_go(session: ShellSession, force: bool) -> bool:
+def _confirm_removed_resources(session: ShellSession, force: bool) -> bool:
     """Ask for confirmation if the commit removes running resources.
 
     Return whether a confirmation was needed and given, or raise CommandError if it is declined.
     """
     copy = session.copy
     names = stopped_by(copy, session.backend)
-    gone = let_go(copy.base, copy.root) if session.backend.live and copy.let_go else names
+    gone = (
+        removed_running_primitives(copy.base, copy.root) if session.backend.live and copy.confirmed_removals else names
+    )
     if not gone:
         return False
-    fate = fate_of(gone, copy.document)
+    fate = predict_removal(gone, copy.document)
     if names and not force and not session.confirm(f"{fate.of_all}. Commit?"):
         copy.note_refusal()
         way = "'crm -F'" if session.by_line else "'commit force'"
@@ -139,9 +141,9 @@ def on_leaving(session: ShellSession) -> None:
         return
     try:
         if session.dry_run:
-            try_out(session, lambda: commit(session, []), cumulative=True)
+            run_dry(session, lambda: commit(session, []), cumulative=True)
         else:
-            with followed(session, acts=False):
+            with reporting_outcome(session, acts=False):
                 commit(session, [])
     finally:
         if session.by_line:

@@ -7,15 +7,15 @@ import sys
 
 from cib.tree.xml import to_line
 from crmsh.levels.configure_commit import report_problems, write_copy
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.dry_run_backend import effects
 from manage.configuration.show import changed_objects, text_of
 from manage.ground.packing import read_file
 from manage.ground.text_files import piped
 from manage.importing.formats import propose
-from manage.importing.placing import place, put_files, unmet
-from manage.importing.proposal import Proposal, Source, account_of
+from manage.importing.placing import apply_proposal, put_files, unmet_requirements
+from manage.importing.proposal import Proposal, Source, format_preview_notes
 
 
 def import_files(session: ShellSession, arguments: list[str]) -> None:
@@ -26,8 +26,8 @@ def import_files(session: ShellSession, arguments: list[str]) -> None:
     session.drop_copy()
     try:
         proposal = propose(sources, session.copy)
-        place(session.copy, proposal)
-        session.tell_notices()
+        apply_proposal(session.copy, proposal)
+        session.print_notices()
         session.out(_preview(session, proposal))
         session.out_stream.flush()
         _commit(session, proposal)
@@ -44,12 +44,12 @@ def _source(word: str) -> Source:
 
 def _preview(session: ShellSession, proposal: Proposal) -> str:
     copy = session.copy
-    text = text_of(copy, changed_objects(copy), session.style, session.obscured) + account_of(proposal)
+    text = text_of(copy, changed_objects(copy), session.style, session.obscured) + format_preview_notes(proposal)
     return text + "#\n" + "".join(f"# {line}\n" for line in effects(to_line(copy.base).encode(), copy.text.encode()))
 
 
-def _ask_nodes(session: ShellSession, proposal: Proposal) -> None:
-    lacking = unmet(proposal.requirements) if session.backend.live else []
+def _check_node_requirements(session: ShellSession, proposal: Proposal) -> None:
+    lacking = unmet_requirements(proposal.requirements) if session.backend.live else []
     if lacking and not session.force:
         text = "nothing was imported: the nodes are not ready ('crm -F' imports anyway)"
         raise CommandError(text, tuple(f"  {line}" for line in lacking))
@@ -62,8 +62,8 @@ def _commit(session: ShellSession, proposal: Proposal) -> None:
     if report_problems(session, since_base=True) and not session.force:
         raise CommandError("nothing was imported: fix the errors, or use 'crm -F'")
     session.failed = failed
-    _ask_nodes(session, proposal)
-    if not session.dry_run and (has_person(session) or session.decline) and not session.confirm("Commit this?"):
+    _check_node_requirements(session, proposal)
+    if not session.dry_run and (can_prompt(session) or session.decline) and not session.confirm("Commit this?"):
         session.info("nothing was imported")
         return
     if session.backend.live and not session.dry_run:

@@ -7,9 +7,9 @@ import sys
 from urllib.request import urlopen
 
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.shell.edited_texts import keep, text_to_edit
+from crmsh.shell.edited_texts import save_masked, text_to_edit
 from crmsh.shell.programs import edit_file
-from manage.configuration.load_objects import load_objects, replace_objects, take_xml
+from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
 from manage.configuration.load_sources import configuration_of, load_xml, parse_text
 from manage.configuration.object_order import as_loaded
 from manage.configuration.show import changed_objects, in_document_order, select, xml_of
@@ -18,8 +18,8 @@ from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
 from manage.ground.packing import read_file
 from manage.ground.text_files import is_xml, piped, text_of
-from manage.ground.whole_files import write_whole
-from manage.language.doubts import doubts
+from manage.ground.whole_files import write_atomically
+from manage.language.doubts import warnings_for_object
 from manage.language.objects import ConfigurationObject
 
 
@@ -37,7 +37,7 @@ def load(session: ShellSession, arguments: list[str]) -> None:
         load_xml(session.copy, data, words[0], method)
     else:
         _load_text(session, text_of(data, words[0]), words[0], method)
-    session.tell_notices()
+    session.print_notices()
 
 
 def _read_source(name: str) -> bytes:
@@ -58,7 +58,7 @@ def _load_text(session: ShellSession, text: str, name: str, method: str) -> None
     if not things:
         session.warning(f"{name} contains no objects: nothing was loaded")
         return
-    _tell_doubts(session, things)
+    _print_warnings(session, things)
     try:
         load_objects(session.copy, things, method, [entry.remarks for entry in entries])
     except LanguageError as error:
@@ -66,9 +66,9 @@ def _load_text(session: ShellSession, text: str, name: str, method: str) -> None
         raise CommandError(f"{name}:{number}: {error}; nothing was loaded", tuple(error.pointer())) from error
 
 
-def _tell_doubts(session: ShellSession, things: list[ConfigurationObject]) -> None:
+def _print_warnings(session: ShellSession, things: list[ConfigurationObject]) -> None:
     for thing in things:
-        for sentence in doubts(thing):
+        for sentence in warnings_for_object(thing):
             session.warning(sentence)
 
 
@@ -87,7 +87,7 @@ def save(session: ShellSession, arguments: list[str]) -> None:
     if name == "-":
         session.out(text)
         return
-    write_whole(name, text.encode(), 0o600)
+    write_atomically(name, text.encode(), 0o600)
 
 
 def edit(session: ShellSession, arguments: list[str]) -> None:
@@ -102,12 +102,12 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
                 session.info("nothing was changed")
                 return
             try:
-                _take_back(session, arguments, text)
+                _apply_edited_text(session, arguments, text)
             except (Failure, LanguageError) as error:
                 pointer = error.pointer() if isinstance(error, LanguageError) else error.details
                 session.error(str(error), pointer)
                 if not session.confirm("Edit again?"):
-                    kept = keep(text, session.obscured)
+                    kept = save_masked(text, session.obscured)
                     raise CommandError(f"the edited text was not applied; {kept}") from None
                 continue
             return
@@ -119,26 +119,28 @@ def _editable(session: ShellSession, arguments: list[str]) -> str:
     return shown(session.copy, select(session.copy, arguments), obscure=())
 
 
-def _take_back(session: ShellSession, arguments: list[str], text: str) -> None:
+def _apply_edited_text(session: ShellSession, arguments: list[str], text: str) -> None:
     if arguments and arguments[0] == "xml":
         source = configuration_of(text.encode(), "the edited text")
         if len(arguments) > 1:
-            take_xml(session.copy, source, select(session.copy, arguments[1:]))
+            update_from_xml(session.copy, source, select(session.copy, arguments[1:]))
         else:
-            session.copy.become(source)
-        session.tell_notices()
+            session.copy.replace_configuration(source)
+        session.print_notices()
         return
     entries = parse_text(text, "the edited text")
     things = [entry.thing for entry in entries]
-    _tell_doubts(session, things)
+    _print_warnings(session, things)
     replace_objects(session.copy, select(session.copy, arguments), things, [entry.remarks for entry in entries])
-    session.tell_notices()
+    session.print_notices()
 
 
-def keep_refused(session: ShellSession, arguments: list[str]) -> None:
+def save_rejected_changes(session: ShellSession, arguments: list[str]) -> None:
     """Save the changed objects to a file after a rejected commit, so that they survive the end of the session."""
     if changed := changed_objects(session.copy):
-        session.info(f"your changes are not lost: {keep(shown(session.copy, changed, obscure=()), session.obscured)}")
+        session.info(
+            f"your changes are not lost: {save_masked(shown(session.copy, changed, obscure=()), session.obscured)}"
+        )
 
 
 def filter_objects(session: ShellSession, arguments: list[str]) -> None:
@@ -156,4 +158,4 @@ def filter_objects(session: ShellSession, arguments: list[str]) -> None:
     if done.returncode:
         raise CommandError(f"'{program}' failed with exit status {done.returncode}", tuple(done.stderr.splitlines()))
     if done.stdout != before:
-        _take_back(session, terms, done.stdout)
+        _apply_edited_text(session, terms, done.stdout)

@@ -35,7 +35,7 @@ def simulate(session: ShellSession, arguments: list[str]) -> None:
     if unknown:
         raise CommandError(f"ptest: unknown argument '{unknown}': expected {', '.join(_PTEST_WORDS)}")
     copy = session.copy
-    data = copy.document if session.status is None else Document.of(session.status.under(copy.cib))
+    data = copy.document if session.status is None else Document.of(session.status.combined_with(copy.cib))
     lines = plan_of(data)
     session.out("\n".join(lines) if lines else "nothing would be done")
     for word, more in (("actions", actions_of), ("scores", scores_of), ("utilization", capacities_of)):

@@ -7,7 +7,7 @@ from crmsh.levels.framework import CommandError, ShellSession
 from ipc.digits import is_number
 from ipc.directories import NodeDirectories
 from manage.configuration.versions import checkpoints as checkpoints_of
-from manage.configuration.versions import kept_versions, take_version
+from manage.configuration.versions import load_version, read_archived_versions
 
 CHECKPOINTS_SHOWN = 21
 """The number of versions that `checkpoints` compares."""
@@ -19,7 +19,7 @@ def undo(session: ShellSession, arguments: list[str]) -> None:
     if line:
         session.info(f"undone: {line}")
     elif session.backend.live and not session.copy.changed:
-        _take(session, _versions()[1])
+        _load_version(session, _versions()[1])
     else:
         raise CommandError("there is nothing to undo")
 
@@ -38,7 +38,7 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
     if arguments:
         if not is_number(arguments[0]) or not 0 < int(arguments[0]) < len(versions):
             raise CommandError(f"there is no checkpoint '{arguments[0]}': run 'checkpoints' to list them")
-        _take(session, versions[int(arguments[0])])
+        _load_version(session, versions[int(arguments[0])])
         return
     for each in checkpoints_of(versions[:CHECKPOINTS_SHOWN]):
         listed = ", ".join(each.changed[:6]) + (", …" if len(each.changed) > 6 else "")
@@ -48,11 +48,11 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _versions() -> tuple[ArchivedCib, ...]:
-    return kept_versions(NodeDirectories.from_environment().cib)
+    return read_archived_versions(NodeDirectories.from_environment().cib)
 
 
-def _take(session: ShellSession, version: ArchivedCib) -> None:
-    take_version(session.copy, version)
+def _load_version(session: ShellSession, version: ArchivedCib) -> None:
+    load_version(session.copy, version)
     session.info(
         f"version {version.version} is now the working copy: run 'diff' to review it and 'commit' to restore it"
     )

@@ -10,14 +10,14 @@ from crmsh.levels.framework import YES, CommandError, Run, ShellSession
 FORCE = ("-F", "--force")
 
 
-def has_person(session: ShellSession) -> bool:
+def can_prompt(session: ShellSession) -> bool:
     """Return whether the session can prompt the user. A single command on a terminal becomes interactive."""
     if session.ask is None and sys.stdin.isatty() and sys.stdout.isatty() and not session.line_number:
         session.ask, session.interactive = input, True
     return session.ask is not None
 
 
-def with_answers(run: Run) -> Run:
+def with_confirmation_flags(run: Run) -> Run:
     """Wrap a command so that -y and -F are accepted at any position and apply only to that command."""
 
     @wraps(run)
@@ -33,7 +33,7 @@ def with_answers(run: Run) -> Run:
     return answered
 
 
-def refuse_file(session: ShellSession) -> None:
+def require_live_cib(session: ShellSession) -> None:
     """Raise CommandError if the session uses a CIB file. Commands that change this machine need the live CIB."""
     backend = session.backend
     if not backend.live:

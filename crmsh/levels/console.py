@@ -16,7 +16,7 @@ else:
     console_service = on_demand("crmsh.levels.console_service")
 
 SHADOW = "shadow:"
-ON_NODE = {
+SUBCOMMANDS = {
     "enable": "start the console on this node, now and at boot",
     "disable": "stop and disable the console",
     "open": "print a one-time login URL",
@@ -26,7 +26,7 @@ ON_NODE = {
 }
 """Subcommands and their descriptions. Any other first argument is a file name."""
 _TAKES_MORE = ("enable", "token", "certificate")
-_DOOR = "console.loopback"
+_SERVER_MODULE = "console.loopback"
 """Imported by name, because it belongs to a higher layer and its dependencies are optional."""
 
 
@@ -37,14 +37,14 @@ def console(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(
             f"unexpected argument '{rest[0]}': only these subcommands take arguments: {', '.join(_TAKES_MORE)}"
         )
-    if name in ON_NODE:
-        console_service.carry_out(session, name, rest)
+    if name in SUBCOMMANDS:
+        console_service.run_subcommand(session, name, rest)
         return
     path = shadow_path(name.removeprefix(SHADOW)) if name.startswith(SHADOW) else Path(name).expanduser()
     if not path.exists():
         raise CommandError(f"there is no {'shadow CIB' if name.startswith(SHADOW) else 'file or report'} {name}")
     try:
-        door = import_module(_DOOR)
+        door = import_module(_SERVER_MODULE)
     except ModuleNotFoundError as error:
         details = ("to install it with pip, run: pip install 'pacekeeper[console]'",)
         raise CommandError(f"the console needs {error.name}, which is not installed", details) from None

@@ -18,17 +18,17 @@ import msgspec
 
 from crmd.remote_access.users import RemoteUsers, StoredToken, read_users, with_token, without_token
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.remote import copy_to, keep_users, tell_rights, users_text
+from crmsh.levels.remote import copy_to, note_missing_acl, save_users, users_text
 from host.joining.service import run_program
 from host.placing.machine import prepare_console
 from host.placing.system_files import CONSOLE, CONSOLE_OPTIONS
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
-from manage.actions.other_nodes import is_here, known_nodes, run_on, why
-from manage.certificates import NotSigned, check_own
+from manage.actions.other_nodes import command_error_text, is_local_node, known_nodes, run_on
+from manage.certificates import InvalidCertificate, check_custom_certificate
 from manage.ground.errors import did_you_mean
-from manage.ground.whole_files import write_whole
-from pengine.local_zone import zone_here
+from manage.ground.whole_files import write_atomically
+from pengine.local_zone import process_zone
 
 START_S = 60.0
 ANSWER_S = 10.0
@@ -66,29 +66,33 @@ def token(session: ShellSession, arguments: list[str]) -> None:
     text = users_text()
     users = read_users(text)
     if "--revoke" in options and len(arguments) <= 2:
-        digest = _named(users, options["--revoke"])
-        keep_users(session, without_token(text, digest))
+        digest = _find_token(users, options["--revoke"])
+        save_users(session, without_token(text, digest))
     elif not arguments:
         _show(session, users)
     elif len(names) == 1 and "--revoke" not in options:
-        _make(session, text, users, names[0], _days(options.get("--days", str(DAYS))), looks_only="--look" in options)
+        _create_token(
+            session, text, users, names[0], _days(options.get("--days", str(DAYS))), looks_only="--look" in options
+        )
     else:
         raise CommandError(f"usage: {_TOKEN_USAGE}")
 
 
-def _make(session: ShellSession, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool) -> None:
+def _create_token(
+    session: ShellSession, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool
+) -> None:
     if user not in users.names():
         text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
         raise CommandError(text, (f"to create the user, run 'crm cluster remote password {user}'",))
     secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
     made = StoredToken(user, now, now + days * _DAY_S, looks_only)
-    keep_users(session, with_token(text, hashlib.sha256(secret.encode()).hexdigest(), made))
+    save_users(session, with_token(text, hashlib.sha256(secret.encode()).hexdigest(), made))
     session.out(secret)
     session.info(
         f"this token is shown only once and expires on {_day(made.ends)}; send it as 'Authorization: Bearer {PREFIX}…'"
     )
     if not looks_only:
-        tell_rights(session, user)
+        note_missing_acl(session, user)
 
 
 def _show(session: ShellSession, users: RemoteUsers) -> None:
@@ -100,7 +104,7 @@ def _show(session: ShellSession, users: RemoteUsers) -> None:
         session.out(f"{digest[:_ID]}  {known.user}: {rights}, created {_day(known.made)}, {when}")
 
 
-def _named(users: RemoteUsers, name: str) -> str:
+def _find_token(users: RemoteUsers, name: str) -> str:
     """Return the token digest that starts with `name`. Raise CommandError unless exactly one matches."""
     found = [digest for digest in users.tokens if digest.startswith(name.lower())]
     if len(found) != 1:
@@ -116,7 +120,7 @@ def _days(text: str) -> int:
 
 
 def _day(at: int) -> str:
-    return datetime.fromtimestamp(at, zone_here()).strftime("%Y-%m-%d")
+    return datetime.fromtimestamp(at, process_zone()).strftime("%Y-%m-%d")
 
 
 # ---
@@ -137,12 +141,12 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
     path = Path(names[0]).expanduser()
     try:
         pem = path.read_bytes()
-        found = check_own(pem, os.uname().nodename)
+        found = check_custom_certificate(pem, os.uname().nodename)
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from None
-    except NotSigned as error:
+    except InvalidCertificate as error:
         raise CommandError(f"{path} cannot be used: {error}", (_EXPECTED,)) from None
-    write_whole(place, pem, 0o600)
+    write_atomically(place, pem, 0o600)
     for warning in found:
         session.warning(warning)
     session.info(f"the certificate is installed on this node only, and {_SOON}. It is not renewed automatically")
@@ -177,10 +181,10 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"systemd is not running on this node: {way}")
     prepare_console()
     if service_options:
-        write_whole(CONSOLE_OPTIONS, f"OPTIONS={service_options}\n".encode(), 0o644)
+        write_atomically(CONSOLE_OPTIONS, f"OPTIONS={service_options}\n".encode(), 0o644)
     run_program(["systemctl", "enable", CONSOLE])
     run_program(["systemctl", "restart", CONSOLE])
-    _tell(session, _when_ready())
+    _print_status(session, _when_ready())
     session.info("to log in as root, run 'crm console open'; to add a user, run 'crm cluster remote password USER'")
     if on_all:
         enable_others(session, [word for word in arguments if word != "--all"])
@@ -193,7 +197,7 @@ def disable(session: ShellSession, arguments: list[str]) -> None:
 
 def open_(session: ShellSession, arguments: list[str]) -> None:
     """Print a one-time login URL."""
-    console = _ask("open")
+    console = _query_console("open")
     first, *others = (f"{address}/enter/{console.word}" for address in console.addresses)
     session.out(first)
     if others:
@@ -202,7 +206,7 @@ def open_(session: ShellSession, arguments: list[str]) -> None:
 
 def status(session: ShellSession, arguments: list[str]) -> None:
     """Print the console's URLs and certificate fingerprint."""
-    _tell(session, _ask("status"))
+    _print_status(session, _query_console("status"))
 
 
 def _service_options(ports: Sequence[str], options: Mapping[str, str]) -> str:
@@ -231,7 +235,7 @@ def check_installed() -> None:
         raise CommandError(f"the console needs {missing}, which is not installed", details)
 
 
-def _tell(session: ShellSession, console: RunningConsole) -> None:
+def _print_status(session: ShellSession, console: RunningConsole) -> None:
     session.out("\n".join(console.addresses))
     session.out(f"SHA-256 fingerprint of the certificate: {console.fingerprint}")
 
@@ -240,7 +244,7 @@ def _when_ready() -> RunningConsole:
     deadline = time.monotonic() + START_S
     while True:
         try:
-            return _ask("status")
+            return _query_console("status")
         except CommandError:
             if time.monotonic() > deadline:
                 text = f"the console did not start: run 'journalctl -u {CONSOLE}' for the reason"
@@ -248,7 +252,7 @@ def _when_ready() -> RunningConsole:
         time.sleep(_POLL_S)
 
 
-def _ask(word: str) -> RunningConsole:
+def _query_console(word: str) -> RunningConsole:
     path = NodeDirectories.from_environment().console_socket
     with socket.socket(socket.AF_UNIX) as asking:
         asking.settimeout(ANSWER_S)
@@ -264,7 +268,7 @@ def _ask(word: str) -> RunningConsole:
             raise CommandError(text, rc=exit_codes.NOT_RUNNING) from None
 
 
-def carry_out(session: ShellSession, name: str, arguments: list[str]) -> None:
+def run_subcommand(session: ShellSession, name: str, arguments: list[str]) -> None:
     """Run the subcommand `name` from `COMMANDS`."""
     COMMANDS[name](session, arguments)
 
@@ -280,7 +284,7 @@ def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
 
     Raise CommandError if any node fails.
     """
-    others = [node for node in known_nodes(session.backend) if not is_here(node)]
+    others = [node for node in known_nodes(session.backend) if not is_local_node(node)]
     if not others:
         session.info("this is the only node")
         return
@@ -290,7 +294,7 @@ def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
     for ran in run_on(ready, ["crm", "console", "enable", *arguments], ENABLE_S):
         if ran.code:
             failed.append(ran.node)
-            session.error(f"{ran.node}: {why(ran)}")
+            session.error(f"{ran.node}: {command_error_text(ran)}")
         else:
             session.out(ran.out)
     if failed:

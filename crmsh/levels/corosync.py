@@ -12,11 +12,11 @@ from functools import wraps
 from pathlib import Path
 
 from crmsh.levels import cluster
-from crmsh.levels.confirmations import refuse_file
+from crmsh.levels.confirmations import require_live_cib
 from crmsh.levels.framework import Command, CommandError, Completion, Level, Run, ShellSession, commands
 from crmsh.shell import programs
 from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_quorumtool
-from crmsh.tools.corosync_terms import look
+from crmsh.tools.corosync_terms import query_stack
 from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, with_value, without_value
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
 from heartbeat.corosync import ring_files
@@ -25,7 +25,7 @@ from host.corosync.change_risks import Risk, file_risks
 from host.corosync.rollout import Rollout, refuse
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
-from manage.actions.other_nodes import is_here, run_on, why
+from manage.actions.other_nodes import command_error_text, is_local_node, run_on
 from manage.comparison import differences
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
@@ -52,7 +52,7 @@ def _on_corosync(run: Run, without: Run | None = None) -> Run:
 
     @wraps(run)
     def checked(session: ShellSession, arguments: list[str]) -> None:
-        refuse_file(session)
+        require_live_cib(session)
         if (NodeDirectories.from_environment().config / "ha.cf").exists() and not here.is_engine():
             if without is not None:
                 without(session, arguments)
@@ -64,13 +64,13 @@ def _on_corosync(run: Run, without: Run | None = None) -> Run:
     return checked
 
 
-def _get_without(session: ShellSession, arguments: list[str]) -> None:
+def _get_native(session: ShellSession, arguments: list[str]) -> None:
     """Answer `get` from the emulated corosync-cmapctl, ignoring the node indexes in its keys."""
-    values = corosync_cmapctl.values_of(look()).items()
+    values = corosync_cmapctl.values_of(query_stack()).items()
     session.out("\n".join(each.text for key, each in values if re.sub(r"\.\d+(?=\.)", "", key) == arguments[0]))
 
 
-def _status_without(session: ShellSession, arguments: list[str]) -> None:
+def _status_native(session: ShellSession, arguments: list[str]) -> None:
     kind = arguments[0] if arguments else "ring"
     if kind not in ("ring", "quorum"):
         raise CommandError(f"status: '{kind}': expected ring or quorum, because this cluster does not use Corosync")
@@ -81,7 +81,7 @@ def _status_without(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"{_STATUS[kind][0]} reported a problem")
 
 
-def _reload_without(session: ShellSession, arguments: list[str]) -> None:
+def _reload_native(session: ShellSession, arguments: list[str]) -> None:
     if not session.dry_run:
         for line in corosync_cfgtool.reload_files(session.backend.client()):
             session.info(line)
@@ -122,7 +122,7 @@ def add_node(session: ShellSession, arguments: list[str]) -> None:
     def added(text: str) -> str:
         nodes = node_list.listed(parse(text))
         links = list(nodes[0].addresses) if nodes and len(nodes[0].addresses) == len(addresses) else range(8)
-        return node_list.newer(node_list.with_node(text, name, dict(zip(links, addresses, strict=False))))
+        return node_list.with_next_version(node_list.with_node(text, name, dict(zip(links, addresses, strict=False))))
 
     _change(session, added)
 
@@ -136,7 +136,7 @@ def del_node(session: ShellSession, arguments: list[str]) -> None:
         holder = node_list.holder_of(root, word)
         if holder is None and word not in names:
             raise BadConf(f"no node has the address or name '{word}'; known nodes: {', '.join(names) or 'none'}")
-        return node_list.newer(node_list.without_node(text, word if holder is None else holder[0].name))
+        return node_list.with_next_version(node_list.without_node(text, word if holder is None else holder[0].name))
 
     _change(session, removed)
 
@@ -150,7 +150,7 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
     try:
         if here.read_text() != before:
             raise CommandError(f"{here.conf_path()} was changed by someone else while you were editing it")
-        _take(session, before, ring_files.read_conf(Path(copy.name)))
+        _validate_and_write(session, before, ring_files.read_conf(Path(copy.name)))
     except Failure as error:
         raise CommandError(error.text, (*error.details, f"  your version is saved in {copy.name}"), error.rc) from None
     os.unlink(copy.name)
@@ -158,22 +158,22 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
 
 def _change(session: ShellSession, change: Callable[[str], str]) -> None:
     before = here.read_text()
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         after = change(before)
-    _take(session, before, after)
+    _validate_and_write(session, before, after)
 
 
-def _take(session: ShellSession, before: str, after: str, told: str = _NEXT) -> None:
+def _validate_and_write(session: ShellSession, before: str, after: str, told: str = _NEXT) -> None:
     """Validate and write corosync.conf.
 
     Reject a file that Corosync cannot start with, unless the old file had the same errors.
     """
     if after == before:
         return
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         parse(after)
-    if said := ring_files.objections(encoded(after)):
-        if not session.force and said != ring_files.objections(encoded(before)):
+    if said := ring_files.validation_errors(encoded(after)):
+        if not session.force and said != ring_files.validation_errors(encoded(before)):
             text = "Corosync would reject the file, so nothing was changed ('crm -F' writes it anyway)"
             raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
         session.warning(f"Corosync will reject this file: {'; '.join(said)}")
@@ -199,7 +199,7 @@ def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
 
 
 def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         root = parse(text)
         return [*file_risks(root), *(cluster.risks(root) if cluster else ())]
 
@@ -215,7 +215,9 @@ def _running_cluster(session: ShellSession) -> Rollout | None:
 def _refuse_own_file(cluster: Rollout | None) -> None:
     """Check this node's file before it takes effect elsewhere. It may have been edited by hand."""
     text = here.read_text()
-    errors = [Risk("startup", f"Corosync would not start: {line}") for line in ring_files.objections(encoded(text))]
+    errors = [
+        Risk("startup", f"Corosync would not start: {line}") for line in ring_files.validation_errors(encoded(text))
+    ]
     refuse(errors or _risks(cluster, text), can_force=True)
 
 
@@ -232,7 +234,9 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         (ran,) = run_on([root.get("quorum.device.net.host")], command, _FILE_S, by_ssh=True)
         session.out(ran.out)
         if ran.code:
-            raise CommandError(f"{ran.node}{'' if ran.reached else ' is unreachable over ssh'}: {why(ran)}")
+            raise CommandError(
+                f"{ran.node}{'' if ran.reached else ' is unreachable over ssh'}: {command_error_text(ran)}"
+            )
         return
     name, *options = _STATUS[kind]
     done = here.run_tool(name, options)
@@ -244,20 +248,20 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 def reload(session: ShellSession, arguments: list[str]) -> None:
     """Reload corosync.conf on all nodes."""
     if not session.force:
-        _refuse_harm(session)
+        _check_reload(session)
     if not session.dry_run:
         here.reload()
         session.info("Corosync has reloaded its configuration on all nodes")
 
 
-def _refuse_harm(session: ShellSession) -> None:
+def _check_reload(session: ShellSession) -> None:
     """Reject an unsafe reload. The checks that compare nodes are skipped if the cluster is unreachable."""
     rollout = _running_cluster(session)
     _refuse_own_file(rollout)
     if rollout is None:
         return
-    if rollout.unlike:
-        text = f"corosync.conf differs on {', '.join(rollout.unlike)}: run 'crm corosync push' first"
+    if rollout.with_different_conf:
+        text = f"corosync.conf differs on {', '.join(rollout.with_different_conf)}: run 'crm corosync push' first"
         raise CommandError(f"{text} ('crm -F' reloads anyway)")
     rollout.refuse_other_encryption()
 
@@ -296,15 +300,17 @@ def pull(session: ShellSession, arguments: list[str]) -> None:
     """Replace this node's corosync.conf with another node's copy."""
     (ran,) = run_on(arguments, ["cat", str(here.conf_path())], _FILE_S)
     if ran.code:
-        raise CommandError(f"{ran.node}: {why(ran)}")
+        raise CommandError(f"{ran.node}: {command_error_text(ran)}")
     before = here.read_text() if here.conf_path().exists() else ""
-    _take(session, before, ran.out, f"copied corosync.conf from {ran.node}")
+    _validate_and_write(session, before, ran.out, f"copied corosync.conf from {ran.node}")
 
 
 def _others(named: list[str], session: ShellSession) -> list[str]:
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         nodes = [
-            name for name in named or [node.name for node in node_list.listed(here.read_root())] if not is_here(name)
+            name
+            for name in named or [node.name for node in node_list.listed(here.read_root())]
+            if not is_local_node(name)
         ]
     if not nodes:
         session.info("there is no other node")
@@ -330,7 +336,7 @@ LEVEL = Level(
     summary="manage Corosync, if it is the cluster stack",
     commands=commands(
         Command("show", _on_corosync(show), "show", "show this node's corosync.conf", maximum=0),
-        Command("get", _on_corosync(get, _get_without), "get PATH", "show a setting in corosync.conf", minimum=1,
+        Command("get", _on_corosync(get, _get_native), "get PATH", "show a setting in corosync.conf", minimum=1,
                 maximum=1, complete=_paths, example="get nodelist.node.ring0_addr"),
         Command("set", _on_corosync(set_value), "set PATH VALUE [INDEX]", "change a setting in corosync.conf",
                 minimum=2, maximum=3, complete=_paths, example="set totem.token 5000"),
@@ -346,9 +352,9 @@ LEVEL = Level(
                 repeat=True, example="push n2"),
         Command("pull", _on_corosync(pull), "pull NODE", "copy corosync.conf from another node", minimum=1, maximum=1,
                 arguments=("node",), example="pull n1"),
-        Command("reload", _on_corosync(reload, _reload_without), "reload", "reload corosync.conf on all nodes",
+        Command("reload", _on_corosync(reload, _reload_native), "reload", "reload corosync.conf on all nodes",
                 maximum=0),
-        Command("status", _on_corosync(status, _status_without), "status [ring|quorum|qdevice|qnetd]",
+        Command("status", _on_corosync(status, _status_native), "status [ring|quorum|qdevice|qnetd]",
                 "show the status of the links, quorum or quorum device", maximum=1,
                 arguments=("ring|quorum|qdevice|qnetd",), example="status quorum"),
         Command("log", _on_corosync(log), "log", "show the end of Corosync's log file", maximum=0),

@@ -7,15 +7,24 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from cib.errors import CibError
-from crmsh.levels.command_lookup import EVERYWHERE, begun_keyword, meant_name
-from crmsh.levels.dry_run import acts_at_once, is_tried, refuse_in_trial, try_out
-from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Level, Quit, ShellSession, level_below
+from crmsh.levels.command_lookup import EVERYWHERE, expand_keyword, resolve_name
+from crmsh.levels.dry_run import has_side_effects, refuse_in_trial, run_dry, runs_on_copy
+from crmsh.levels.framework import (
+    CHANGE_OPTIONS,
+    DRY_RUN_OPTIONS,
+    Command,
+    CommandError,
+    Level,
+    Quit,
+    ShellSession,
+    level_below,
+)
 from crmsh.levels.root import LEVEL as ROOT
 from ipc.on_demand import on_demand
 from manage.ground.errors import LanguageError, did_you_mean
-from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
+from manage.ground.failure import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.language.keywords import OBJECT_WORDS
-from manage.language.pasted import why_not_first
+from manage.language.pasted import line_start_hint
 from manage.language.words import UnbalancedQuote, Word, split_words
 
 if TYPE_CHECKING:
@@ -48,12 +57,12 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
     except (Failure, CibError) as error:
         session.error(error.text, error.details)
     except OSError as error:
-        session.error(in_words(error))
+        session.error(format_os_error(error))
     except Exception as error:
-        if is_about_characters(error):
-            session.error(f"invalid input: {NO_TEXT}")
+        if is_invalid_character_error(error):
+            session.error(f"invalid input: {INVALID_CHARACTER_MESSAGE}")
         else:
-            internal_errors.tell_unexpected(session, line, error)
+            internal_errors.report_unexpected(session, line, error)
     else:
         return True
     finally:
@@ -104,16 +113,16 @@ def _follow(session: ShellSession, line: str, words: list[Word], entered: list[L
         level, name = session.path[-1], word.text
         if name in EVERYWHERE and not (level.is_object and level.is_object(name)):
             session.by_line = False
-            _everywhere(session, name, [word.text for word in words[place + 1 :]])
+            _run_builtin(session, name, [word.text for word in words[place + 1 :]])
             return False
         if level.is_object is not None and level.is_object(name) and name not in level.commands:
             assert level.enter_line is not None
-            refuse_unskilled(session, level.name, name)
+            check_skill_level(session, level.name, name)
             level.enter_line(session, line[word.start :], None if word.start else words)
             return False
-        if not session.line_number and (keyword := begun_keyword(level, name)):
+        if not session.line_number and (keyword := expand_keyword(level, name)):
             assert level.enter_line is not None
-            refuse_unskilled(session, level.name, keyword)
+            check_skill_level(session, level.name, keyword)
             session.info(f'"{name}" is accepted as "{keyword}"')
             level.enter_line(session, keyword + line[word.end :], None)
             return False
@@ -144,25 +153,25 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
         session.out_page(help_pages.command_help(level, command))
         return
     answers: list[str] = []
-    taken = ANSWERS if command.changes else TRY_OUT if acts_at_once(level.name, command) else ()
+    taken = CHANGE_OPTIONS if command.changes else DRY_RUN_OPTIONS if has_side_effects(level.name, command) else ()
     while arguments and arguments[-1] in taken:
         answers.append(arguments.pop())
     if len(arguments) < command.minimum or (command.maximum is not None and len(arguments) > command.maximum):
         name = f"{level.name}.{command.name}" if level.name else command.name
         raise CommandError(f"{name}: wrong number of arguments: usage: {command.usage}")
-    refuse_unskilled(session, level.name, command.name)
+    check_skill_level(session, level.name, command.name)
     if session.has_copy:
-        session.copy.forget_comments()
+        session.copy.discard_pending_comments()
     before = session.agree, session.silent, session.dry_run, session.wait
     is_dry_session = session.dry_run
-    session.take_answers(answers)
+    session.apply_options(answers)
     try:
         refuse_in_trial(session, level.name, command, arguments)
-        if session.dry_run and is_tried(level.name, command, arguments):
+        if session.dry_run and runs_on_copy(level.name, command, arguments):
             reports = (level.name, command.name) != ("configure", "import")  # which prints its own preview
-            try_out(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
+            run_dry(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
             return
-        with waiting.followed(session, acts=level.name in _ACTING) if command.changes else nullcontext():
+        with waiting.reporting_outcome(session, acts=level.name in _ACTING) if command.changes else nullcontext():
             command.run(session, arguments)
     finally:
         if answers:
@@ -173,7 +182,7 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
     """Return the full name of a command or level, reporting an abbreviation. Raise CommandError if it is unknown."""
     aliases = [alias for command in level.commands.values() for alias in command.aliases]
     names = [*level.below, *level.commands]
-    found = meant_name(level, name)
+    found = resolve_name(level, name)
     if found:
         if name not in names and name not in aliases:
             if session.line_number:
@@ -182,16 +191,16 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
             session.info(f'"{name}" is accepted as "{found}"')
         return found
     prefix = f"{level.name}." if level.name else ""
-    if way := other_way(prefix + name):
+    if way := alternative_for(prefix + name):
         raise CommandError(f"{prefix}{name}: this command is not supported: {way}")
     known = [*names, *aliases, *EVERYWHERE]
     if level.is_object is not None:
         known += OBJECT_WORDS
-    why = why_not_first(name) or _elsewhere(level, name) or did_you_mean(name, known)
+    why = line_start_hint(name) or _location_hint(level, name) or did_you_mean(name, known)
     raise CommandError(f"{prefix}{name}: No such command{why}")
 
 
-def _elsewhere(level: Level, name: str) -> str:
+def _location_hint(level: Level, name: str) -> str:
     """Return a hint if the command exists at the top level or in a sublevel, otherwise ""."""
     if name in ROOT.below or name in ROOT.commands:
         return "; it is a top-level command: run 'cd /' first"
@@ -203,7 +212,7 @@ def _has(level: Level | None, name: str) -> bool:
     return level is not None and any(name in (c.name, *c.aliases) for c in level.commands.values())
 
 
-def _everywhere(session: ShellSession, name: str, arguments: list[str]) -> None:
+def _run_builtin(session: ShellSession, name: str, arguments: list[str]) -> None:
     match name:
         case "quit" | "exit" | "bye":
             raise Quit
@@ -264,7 +273,7 @@ OTHER_WAYS = {
 _SAME = {"cluster.geo_join": "cluster.geo_init"}
 
 
-def other_way(name: str) -> str:
+def alternative_for(name: str) -> str:
     """Return the alternative to an unsupported `LEVEL.COMMAND`, or "" if there is none."""
     name = name.replace("-", "_")
     return OTHER_WAYS.get(_SAME.get(name, name), "")
@@ -282,7 +291,7 @@ _ADMINISTRATORS_COMMANDS = {
 """Commands that the `operator` skill level excludes because they make lasting changes."""
 
 
-def refuse_unskilled(session: ShellSession, level: str, command: str) -> None:
+def check_skill_level(session: ShellSession, level: str, command: str) -> None:
     """Raise CommandError if the session's skill level does not allow a command."""
     if session.preferences.get("skill-level") != "operator":
         return

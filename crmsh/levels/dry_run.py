@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from crmsh.caller.opening import refuse_beside_the_node
+from crmsh.caller.opening import reject_on_trial_copy
 from crmsh.levels.framework import Command, CommandError, ShellSession
 from ipc import exit_codes
 from ipc.on_demand import on_demand
@@ -35,12 +35,12 @@ _WRITING = {"configure": "upgrade", "remote": "disable", "resource": "failcount 
 """Commands that may write to the CIB although `Command.changes` is not set."""
 
 
-def acts_at_once(level: str, command: Command) -> bool:
+def has_side_effects(level: str, command: Command) -> bool:
     """Return whether a command has side effects, and therefore accepts --dry-run even without `Command.changes`."""
     return any(command.name in table.get(level, "").split() for table in (_ON_MACHINES, _WRITING))
 
 
-def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
+def runs_on_copy(level: str, command: Command, arguments: list[str]) -> bool:
     """Whether --dry-run runs a command on a copy of the CIB."""
     if (level, command.name) == ("script", "json"):
         return '"run"' in arguments[0]
@@ -51,40 +51,40 @@ def refuse_in_trial(session: ShellSession, level: str, command: Command, argumen
     """Raise Failure if a command would change real machines during a dry run or with a copy of the CIB."""
     if session.dry_run and (level, command.name) == ("resource", "restart"):
         raise trials.unsupported()
-    if command.name not in _ON_MACHINES.get(level, "").split() or _only_looks(level, command.name, arguments):
+    if command.name not in _ON_MACHINES.get(level, "").split() or _is_read_only(level, command.name, arguments):
         return
     what = f"'{f'{level} {command.name}'.strip()}'"
     if not session.dry_run:
-        refuse_beside_the_node(session.backend, what)
+        reject_on_trial_copy(session.backend, what)
     elif not command.changes:  # commands with `changes` implement their own dry run
         text = f"--dry-run shows configuration changes only; {what} acts on machines, so it was not run"
         raise CommandError(text, rc=exit_codes.UNIMPLEMENTED)
 
 
-def _only_looks(level: str, name: str, arguments: list[str]) -> bool:
+def _is_read_only(level: str, name: str, arguments: list[str]) -> bool:
     if name == "console":
         return arguments[0] not in ("enable", "disable", "open", "token", "certificate")
     return (level, name, *arguments[:1]) == ("sbd", "configure", "show")
 
 
-def try_out(session: ShellSession, run: Callable[[], None], *, cumulative: bool, reports: bool = True) -> None:
+def run_dry(session: ShellSession, run: Callable[[], None], *, cumulative: bool, reports: bool = True) -> None:
     """Run a command as a dry run, and print what it would change. Raises what the command raises.
 
     If `cumulative` is set, the whole session is a dry run, and later commands see the changes of this one.
     """
     backend, copy = session.backend, session.copy if session.has_copy else None
-    session.backend = trial = trial_of(session, backend) if cumulative else trials.DryRunBackend(backend)
+    session.backend = trial = dry_run_backend_for(session, backend) if cumulative else trials.DryRunBackend(backend)
     try:
         run()
     finally:
         if not cumulative:
             session.backend = backend
-            session.keep_copy(copy)
+            session.restore_copy(copy)
     lines = trial.lines()
     if reports:
         session.out("\n".join(lines))
 
 
-def trial_of(session: ShellSession, backend: Backend) -> trials.DryRunBackend:
+def dry_run_backend_for(session: ShellSession, backend: Backend) -> trials.DryRunBackend:
     """Return the dry run that collects this session's changes to a backend."""
     return session.dry_runs.setdefault(backend.name, trials.DryRunBackend(backend))

@@ -9,22 +9,22 @@ from msgspec.structs import replace
 from cib.configuration import fenceable_nodes
 from crmd.recorded.fencing_link import devices_of
 from crmsh.levels.configure_commit import report_problems, write_copy
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from manage.actions.device_queries import run_locally
-from manage.actions.fencing_choice import SuitableAgent, choices
+from manage.actions.fencing_choice import SuitableAgent, suggest_agents
 from manage.actions.fencing_devices import (
-    Given,
-    OpenParameter,
-    WrongValue,
+    DeviceArguments,
+    InvalidDeviceArgument,
+    MissingParameter,
+    check_devices_locally,
     devices,
     lines,
     parse,
     questions,
-    try_out,
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
-from manage.configuration.fencing_check import devices_for, fencing_ways
+from manage.configuration.fencing_check import devices_for, fencing_device_sets
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of
 from manage.ground.errors import did_you_mean
@@ -42,12 +42,12 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     nodes = fenceable_nodes(session.copy.document)
     if not nodes:
         raise CommandError("the configuration has no nodes yet: start the cluster on all of them first")
-    found, lacking = choices(), _without_device(session, nodes)
+    found, lacking = suggest_agents(), _without_device(session, nodes)
     if not arguments:
         if lacking != nodes:
             session.out(f"Nodes without a fencing device: {', '.join(lacking) or 'none'}")
-        _tell_choices(session, found)
-        if not has_person(session):
+        _print_choices(session, found)
+        if not can_prompt(session):
             session.out(
                 "to configure a device, run 'crm cluster fence-setup AGENT NAME=VALUE…' (use "
                 "NODE:NAME=VALUE for per-node values)"
@@ -58,7 +58,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     known = next((choice.values for choice in found if choice.agent == agent), ())
     try:
         given = parse([*(f"{name}={value}" for name, value in known), *arguments[1:]], nodes, metadata)
-    except WrongValue as error:
+    except InvalidDeviceArgument as error:
         raise CommandError(str(error)) from None
     if lacking:
         nodes = lacking
@@ -73,7 +73,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
         )
     made = [replace(device, id=session.copy.free_id(device.id)) for device in made]
     session.info(f"querying the power status of the nodes with {agent}; no node is fenced")
-    _judge(session, try_out(made, nodes), nodes)
+    _check_results(session, check_devices_locally(made, nodes), nodes)
     try:
         load_objects(session.copy, [parse_line(line) for line in lines(made)], "update")
         _warn_of_levels(session, nodes)
@@ -100,14 +100,14 @@ def _without_device(session: ShellSession, nodes: list[str]) -> list[str]:
 def _warn_of_levels(session: ShellSession, nodes: list[str]) -> None:
     fencing = devices_of(session.copy.document, concurrent=True)
     for node in nodes:
-        if devices_for(fencing, node) and not fencing_ways(fencing, node):
+        if devices_for(fencing, node) and not fencing_device_sets(fencing, node):
             session.warning(
                 f"{node} cannot be fenced until one of its fencing levels names the new device. "
                 "Add it with 'crm configure edit fencing_topology'."
             )
 
 
-def _tell_choices(session: ShellSession, found: list[SuitableAgent]) -> None:
+def _print_choices(session: ShellSession, found: list[SuitableAgent]) -> None:
     installed = agent_types("stonith")
     for choice in found:
         missing = "" if choice.agent in installed else " (not installed: package fence-agents)"
@@ -137,10 +137,10 @@ def _metadata(agent: str) -> AgentMetadata:
     return metadata
 
 
-def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], given: Given) -> None:
+def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], given: DeviceArguments) -> None:
     """Prompt for missing parameters. Raise CommandError if a required one is not supplied."""
     wanted = questions(metadata, nodes, given)
-    if not has_person(session):
+    if not can_prompt(session):
         missing = [each for each in wanted if each.required]
         if missing:
             raise CommandError("nothing was configured: required parameters are missing", tuple(map(_missing, missing)))
@@ -155,11 +155,11 @@ def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], 
             raise CommandError(f"nothing was configured: {question.name} is missing")
 
 
-def _missing(question: OpenParameter) -> str:
+def _missing(question: MissingParameter) -> str:
     return f"  {f'{question.node}:' if question.node else ''}{question.name}=…  {question.text}"
 
 
-def _judge(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
+def _check_results(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
     """Print the test results. Raise CommandError if a node cannot be fenced, unless forced."""
     for answer in answers:
         about = f" for {answer.target}" if answer.target else ""

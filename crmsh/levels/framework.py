@@ -42,8 +42,8 @@ _LONG_LINES = 10
 """Output with fewer lines fits on any terminal and is never paged."""
 
 
-YES, TRY_OUT, SILENT, WAIT = ("-y", "--yes"), ("--dry-run",), ("--ignore-warnings",), ("-w", "--wait")
-ANSWERS = (*YES, *TRY_OUT, *SILENT, *WAIT)
+YES, DRY_RUN_OPTIONS, SILENT, WAIT = ("-y", "--yes"), ("--dry-run",), ("--ignore-warnings",), ("-w", "--wait")
+CHANGE_OPTIONS = (*YES, *DRY_RUN_OPTIONS, *SILENT, *WAIT)
 """Options that may follow any command that changes the cluster."""
 
 
@@ -182,7 +182,7 @@ class ShellSession(Struct, eq=False):
         """Return the value of a preference, or its default."""
         return self.preferences.get(name, PREFERENCES[name].default)
 
-    def prefer(self, name: str, value: str) -> None:
+    def set_preference(self, name: str, value: str) -> None:
         """Set a preference for this session. The value must already be validated."""
         self.preferences[name] = value
         if name == "wait":
@@ -223,24 +223,24 @@ class ShellSession(Struct, eq=False):
             text = fitted(text)
         self.out(text)
 
-    def say(self, level: str, text: str) -> None:
+    def print_message(self, level: str, text: str) -> None:
         """Print a message with its level. In a script, errors and warnings include the line number."""
         number = self.line_number if level in ("ERROR", "WARNING") else 0
         write_message(self.err_stream, level, text, number, self.display)
 
     def info(self, text: str) -> None:
         """Print an INFO message."""
-        self.say("INFO", text)
+        self.print_message("INFO", text)
 
     def warning(self, text: str) -> None:
         """Print a WARNING message, unless warnings are suppressed."""
         if not self.silent:
-            self.say("WARNING", text)
+            self.print_message("WARNING", text)
 
     def error(self, text: str, details: tuple[str, ...] | list[str] = ()) -> None:
         """Print an ERROR message and mark the session as failed."""
         self.failed = True
-        self.say("ERROR", text)
+        self.print_message("ERROR", text)
         for line in details:
             self.err_stream.write(f"{line}\n")
 
@@ -254,10 +254,10 @@ class ShellSession(Struct, eq=False):
         """The highlighting style for configuration text."""
         return write.style_for(self.display, self.preference("colorscheme").split(",") if self.colours else [])
 
-    def take_answers(self, words: list[str]) -> None:
-        """Apply the trailing options listed in `ANSWERS` to the session."""
+    def apply_options(self, words: list[str]) -> None:
+        """Apply the trailing options listed in `CHANGE_OPTIONS` to the session."""
         self.agree = self.agree or any(word in YES for word in words)
-        self.dry_run = self.dry_run or any(word in TRY_OUT for word in words)
+        self.dry_run = self.dry_run or any(word in DRY_RUN_OPTIONS for word in words)
         self.silent = self.silent or any(word in SILENT for word in words)
         self.wait = self.wait or any(word in WAIT for word in words)
 
@@ -295,14 +295,14 @@ class ShellSession(Struct, eq=False):
         """True once the configuration was read."""
         return self._copy is not None
 
-    def tell_notices(self) -> None:
+    def print_notices(self) -> None:
         """Print and clear the working copy's notices about side effects of a change."""
         notices = self.copy.notices
         for notice in notices:
             self.info(notice)
         notices.clear()
 
-    def renew(self, age_s: float = 0) -> None:
+    def expire_copy(self, age_s: float = 0) -> None:
         """Discard the working copy if it is unmodified and at least `age_s` old, so that the next use reloads it."""
         if self._copy is not None and monotonic() - self._read_at >= age_s and self._copy.is_untouched:
             self._copy = None
@@ -311,7 +311,7 @@ class ShellSession(Struct, eq=False):
         """Discard the working copy. The next use reloads it."""
         self._copy = None
 
-    def keep_copy(self, copy: WorkingCopy | None) -> None:
+    def restore_copy(self, copy: WorkingCopy | None) -> None:
         """Restore an earlier working copy."""
         self._copy = copy
 

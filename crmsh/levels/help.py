@@ -14,7 +14,7 @@ from crmsh.levels.framework import Command, CommandError, Level, ShellSession, l
 from crmsh.levels.root import LEVEL as ROOT
 from heartbeat.config.reference import DIRECTIVES, IGNORED_SECTION
 from manage.ground.errors import did_you_mean
-from manage.language.keywords import OBJECT_WORDS, OTHER_WORDS, USAGES, usage_of
+from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES, usage_of
 
 SHELL_HELP = """\
 Available at every level:
@@ -129,7 +129,7 @@ def level_help(level: Level) -> str:
 
 def object_help(word: str) -> str:
     """Return the help page of a configuration object type, such as `primitive`."""
-    keyword = OTHER_WORDS.get(word.lower(), word.lower())
+    keyword = KEYWORD_ALIASES.get(word.lower(), word.lower())
     return f"{usage_of(keyword)}\n{texts.line_page(keyword)}"
 
 

@@ -11,7 +11,9 @@ from manage.configuration.working_copy import WorkingCopy
 FORCE_WORDS = ("force", "-f", "--force")
 
 
-def tell_edit(session: ShellSession, change: Callable[[WorkingCopy], list[str]], *, with_status: bool = True) -> None:
+def edit_and_report(
+    session: ShellSession, change: Callable[[WorkingCopy], list[str]], *, with_status: bool = True
+) -> None:
     """Apply `change` to the configuration and print the messages that it returns."""
     for sentence in edited(session, change, with_status=with_status):
         session.info(sentence)

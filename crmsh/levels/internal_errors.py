@@ -10,7 +10,7 @@ from crmsh.levels.framework import ShellSession
 from ipc.modes import make_directory
 from ipc.version import VERSION
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 
 def cache_directory() -> Path:
@@ -20,21 +20,21 @@ def cache_directory() -> Path:
     return path
 
 
-def tell_unexpected(session: ShellSession, line: str, error: Exception) -> None:
+def report_unexpected(session: ShellSession, line: str, error: Exception) -> None:
     """Report an unexpected exception in one line and save its traceback. With `--debug`, print the traceback."""
     what = " ".join(f"{type(error).__name__}: {error}".split())[:200]
     details = "".join(traceback.format_exception(error))
     if session.debug:
         session.error(f"unexpected error: {what}", details.splitlines())
         return
-    session.error(f"unexpected error: {what}; this is a bug in crm: {_kept(line, details)}")
+    session.error(f"unexpected error: {what}; this is a bug in crm: {_save_traceback(line, details)}")
 
 
-def _kept(line: str, details: str) -> str:
+def _save_traceback(line: str, details: str) -> str:
     """Save the traceback and return a hint to its location. The file contains the command, so it has mode 0600."""
     try:
         path = cache_directory() / "last-error.txt"
-        write_whole(path, f"Pacekeeper {VERSION}\n{line}\n\n{details}".encode(errors="replace"), 0o600)
+        write_atomically(path, f"Pacekeeper {VERSION}\n{line}\n\n{details}".encode(errors="replace"), 0o600)
     except (Failure, OSError):
         return "'crm --debug' shows the details"
     return f"the details are in {path}"

@@ -6,7 +6,7 @@ import os
 
 from crmd.client_errors import ClientError
 from crmd.remote_access.machines import DIRECTORY
-from crmsh.levels.cluster_remote_nodes import refuse_here
+from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import read_ha_cf
 from host.corosync import here
@@ -19,7 +19,7 @@ from manage.actions.key_rotation import rotate_key
 def rotate(session: ShellSession, arguments: list[str]) -> None:
     """Generate a new key and replace the old keys with it on all members."""
     if arguments:
-        _rotate_for_machines(session, arguments[0])
+        _rotate_remote_authority(session, arguments[0])
         return
     if session.dry_run:
         session.info("a new key would replace the old keys on all members")
@@ -42,10 +42,10 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
         session.warning(f"{text}: scp {path / 'authkeys'} {config.arbiter.name}:/etc/ha.d/")
 
 
-def _rotate_for_machines(session: ShellSession, option: str) -> None:
+def _rotate_remote_authority(session: ShellSession, option: str) -> None:
     if option != "--remote":
         raise CommandError(f"rotate-key: unknown option '{option}': the only option is --remote")
-    refuse_here("rotate-key")
+    reject_on_remote_node("rotate-key")
     if session.dry_run:
         session.info("a new certificate authority would replace the old one on all members and remote nodes")
         return

@@ -15,7 +15,7 @@ _ANSWERS_S_MAX = 60.0
 Result = TypeVar("Result")
 
 
-def told(step: Callable[[], Result]) -> Result:
+def run_step(step: Callable[[], Result]) -> Result:
     """Run a step and return its result, converting a Failure into a CommandError."""
     try:
         return step()
@@ -32,7 +32,7 @@ def refuse(findings: Iterable[Finding]) -> None:
         )
 
 
-def wait_until_it_answers(session: ShellSession) -> None:
+def wait_for_controller(session: ShellSession) -> None:
     """Wait until the newly started controller responds. Raise BackendError on timeout."""
     until = time.monotonic() + _ANSWERS_S_MAX
     while True:

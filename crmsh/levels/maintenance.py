@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from crmsh.levels import resource_roles
-from crmsh.levels.agents_by_hand import act
+from crmsh.levels.agents_by_hand import run_agent_action
 from crmsh.levels.framework import Command, Level, ShellSession, commands
 from manage.actions.editing import set_property
 
@@ -29,12 +29,35 @@ LEVEL = Level(
     name="maintenance",
     summary="control maintenance mode for the cluster or a resource",
     commands=commands(
-        Command("on", on, "on [RSC]", "enable maintenance mode", maximum=1, arguments=("resource",), changes=True,
-                example="on db"),
-        Command("off", off, "off [RSC]", "disable maintenance mode", maximum=1, arguments=("resource",), changes=True,
-                example="off db"),
-        Command("action", act, "action RSC ACTION", "run an agent action for a resource in maintenance mode", minimum=2,
-                maximum=2, arguments=("primitive", "monitor|start|stop|promote|demote|validate-all"),
-                example="action db monitor"),
+        Command(
+            "on",
+            on,
+            "on [RSC]",
+            "enable maintenance mode",
+            maximum=1,
+            arguments=("resource",),
+            changes=True,
+            example="on db",
+        ),
+        Command(
+            "off",
+            off,
+            "off [RSC]",
+            "disable maintenance mode",
+            maximum=1,
+            arguments=("resource",),
+            changes=True,
+            example="off db",
+        ),
+        Command(
+            "action",
+            run_agent_action,
+            "action RSC ACTION",
+            "run an agent action for a resource in maintenance mode",
+            minimum=2,
+            maximum=2,
+            arguments=("primitive", "monitor|start|stop|promote|demote|validate-all"),
+            example="action db monitor",
+        ),
     ),
-)  # fmt: skip
+)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from cib.configuration import fenceable_nodes, voteless_nodes
 from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from ipc.on_demand import on_demand
 from manage.actions.editing import ActionError, edit, read_copy
@@ -33,7 +33,7 @@ else:
     value_completion = on_demand("crmsh.shell.value_completion")
 
 
-def _acting(run: Run) -> Run:
+def _with_command_errors(run: Run) -> Run:
     """Wrap a command so that an ActionError becomes a CommandError."""
 
     def guarded(session: ShellSession, arguments: list[str]) -> None:
@@ -155,12 +155,12 @@ def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
             node_element(read_copy(session.backend), node)
             change_attribute(session.backend, node, name, value, lifetime)
             return
-        _change_kept(session, node, name, value, tag)
+        _change_permanent(session, node, name, value, tag)
 
     return run
 
 
-def _change_kept(session: ShellSession, node: str, name: str, value: str | None, tag: str) -> None:
+def _change_permanent(session: ShellSession, node: str, name: str, value: str | None, tag: str) -> None:
     done: list[str] = []
 
     def change(copy: WorkingCopy) -> None:
@@ -178,7 +178,7 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
     """Fence a node now."""
     name = arguments[0]
     node_element(read_copy(session.backend), name)
-    has_person(session)
+    can_prompt(session)
     if not session.confirm(f"Fence node {name}: it will be powered off or reset. Continue?"):
         raise CommandError(f"'{name}' was not fenced: confirm at the prompt, or use -F")
     try:
@@ -191,7 +191,7 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
 def clearstate(session: ShellSession, arguments: list[str]) -> None:
     """Declare a node down without fencing it, after a confirmation."""
     name = arguments[0] if arguments else own_name(session.backend)
-    has_person(session)
+    can_prompt(session)
     if not session.confirm(
         f"If node {name} is still running, this can corrupt data. Have you verified that it is powered off?"
     ):
@@ -262,36 +262,140 @@ LEVEL = Level(
     name="node",
     summary="manage nodes: standby, maintenance, attributes and fencing",
     commands=commands(
-        Command("show", _acting(show), "show [NODE…]", "show nodes and their attributes", aliases=("list",),
-                arguments=("node",), repeat=True, example="show n1"),
-        Command("status", _acting(status), "status", "show the nodes as XML", example="status"),
-        Command("standby", _acting(standby), "standby [NODE…|--all] [reboot|forever]", "move all resources off nodes",
-                arguments=("node",), repeat=True, changes=True, example="standby n2"),
-        Command("online", _acting(online), "online [NODE…|--all]", "take nodes out of standby", arguments=("node",),
-                repeat=True, changes=True, example="online n2"),
-        Command("maintenance", _acting(maintenance), "maintenance [NODE]", "put a node in maintenance mode", maximum=1,
-                arguments=("node",), changes=True, example="maintenance n2"),
-        Command("ready", _acting(ready), "ready [NODE]", "take a node out of maintenance mode", maximum=1,
-                arguments=("node",), changes=True, example="ready n2"),
-        Command("attribute", _acting(_attribute_command("instance_attributes", "forever")),
-                "attribute NODE {set NAME VALUE|delete NAME|show NAME}", "manage a permanent node attribute", minimum=3,
-                maximum=4, complete=value_completion.node_attribute, changes=True, example="attribute n1 set rack 4"),
-        Command("utilization", _acting(_attribute_command("utilization", "forever")),
-                "utilization NODE {set NAME VALUE|delete NAME|show NAME}", "manage a node's capacity", minimum=3,
-                maximum=4, complete=value_completion.node_utilization, changes=True,
-                example="utilization n1 set memory 4096"),
-        Command("status-attr", _acting(_attribute_command("instance_attributes", "reboot")),
-                "status-attr NODE {set NAME VALUE|delete NAME|show NAME}", "manage a transient node attribute",
-                minimum=3, maximum=4, arguments=_VALUE, changes=True, example="status-attr n1 show pingd"),
-        Command("fence", _acting(fence), "fence NODE", "fence a node now", minimum=1, maximum=1, arguments=("node",),
-                changes=True, example="fence n2"),
-        Command("clearstate", _acting(clearstate), "clearstate [NODE]",
-                "declare a powered-off node down, without fencing it", maximum=1, arguments=("node",), changes=True,
-                example="clearstate n2"),
-        Command("add", _acting(add), "add NODE…", "give a new node a vote", minimum=1, changes=True, example="add n3"),
-        Command("delete", _acting(delete), "delete [--force] NODE…", "remove offline nodes from the CIB",
-                aliases=("rm",), minimum=1, arguments=("node",), repeat=True, changes=True, example="delete n3"),
-        Command("server", _acting(server), "server [NODE…]", "show the host names of nodes", arguments=("node",),
-                repeat=True, example="server n1"),
+        Command(
+            "show",
+            _with_command_errors(show),
+            "show [NODE…]",
+            "show nodes and their attributes",
+            aliases=("list",),
+            arguments=("node",),
+            repeat=True,
+            example="show n1",
+        ),
+        Command("status", _with_command_errors(status), "status", "show the nodes as XML", example="status"),
+        Command(
+            "standby",
+            _with_command_errors(standby),
+            "standby [NODE…|--all] [reboot|forever]",
+            "move all resources off nodes",
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="standby n2",
+        ),
+        Command(
+            "online",
+            _with_command_errors(online),
+            "online [NODE…|--all]",
+            "take nodes out of standby",
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="online n2",
+        ),
+        Command(
+            "maintenance",
+            _with_command_errors(maintenance),
+            "maintenance [NODE]",
+            "put a node in maintenance mode",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="maintenance n2",
+        ),
+        Command(
+            "ready",
+            _with_command_errors(ready),
+            "ready [NODE]",
+            "take a node out of maintenance mode",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="ready n2",
+        ),
+        Command(
+            "attribute",
+            _with_command_errors(_attribute_command("instance_attributes", "forever")),
+            "attribute NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a permanent node attribute",
+            minimum=3,
+            maximum=4,
+            complete=value_completion.node_attribute,
+            changes=True,
+            example="attribute n1 set rack 4",
+        ),
+        Command(
+            "utilization",
+            _with_command_errors(_attribute_command("utilization", "forever")),
+            "utilization NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a node's capacity",
+            minimum=3,
+            maximum=4,
+            complete=value_completion.node_utilization,
+            changes=True,
+            example="utilization n1 set memory 4096",
+        ),
+        Command(
+            "status-attr",
+            _with_command_errors(_attribute_command("instance_attributes", "reboot")),
+            "status-attr NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a transient node attribute",
+            minimum=3,
+            maximum=4,
+            arguments=_VALUE,
+            changes=True,
+            example="status-attr n1 show pingd",
+        ),
+        Command(
+            "fence",
+            _with_command_errors(fence),
+            "fence NODE",
+            "fence a node now",
+            minimum=1,
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="fence n2",
+        ),
+        Command(
+            "clearstate",
+            _with_command_errors(clearstate),
+            "clearstate [NODE]",
+            "declare a powered-off node down, without fencing it",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="clearstate n2",
+        ),
+        Command(
+            "add",
+            _with_command_errors(add),
+            "add NODE…",
+            "give a new node a vote",
+            minimum=1,
+            changes=True,
+            example="add n3",
+        ),
+        Command(
+            "delete",
+            _with_command_errors(delete),
+            "delete [--force] NODE…",
+            "remove offline nodes from the CIB",
+            aliases=("rm",),
+            minimum=1,
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="delete n3",
+        ),
+        Command(
+            "server",
+            _with_command_errors(server),
+            "server [NODE…]",
+            "show the host names of nodes",
+            arguments=("node",),
+            repeat=True,
+            example="server n1",
+        ),
     ),
-)  # fmt: skip
+)

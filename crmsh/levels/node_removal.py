@@ -16,8 +16,8 @@ from cib.configuration import voters
 from crmd.client import ClientError
 from crmd.remote_access.machines import DIRECTORY
 from crmsh.levels import cluster_on_corosync, cluster_qdevice, cluster_remote_nodes
-from crmsh.levels.cluster_leave import change_files, empty
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.cluster_leave import change_files, evacuate_node
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import YES, CommandError, ShellSession
 from heartbeat.addresses import is_loopback
 from heartbeat.config.ha_cf_editing import without_node
@@ -25,7 +25,7 @@ from heartbeat.corosync.ring_files import CONF, KEY
 from heartbeat.file_changes import RemoveNode
 from host.corosync import here
 from host.corosync.rollout import Rollout
-from host.health.members_alike import unclaimed
+from host.health.members_alike import unused_addresses
 from host.joining.machine import addresses_of
 from host.joining.node_removal import REMOVED
 from host.joining.remote_side import remote_names
@@ -33,8 +33,8 @@ from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
-from manage.actions.nodes import forget_node_status, node_element, remove_node
-from manage.actions.other_nodes import NodeResult, is_here, run_on, why
+from manage.actions.nodes import delete_node_status, node_element, remove_node
+from manage.actions.other_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.status.activity import node_is_online, running_on
 
@@ -49,13 +49,13 @@ _PUT_AWAY = (
 )
 """The shell equivalent of what `host.joining.node_removal` does on the removed node."""
 _PUT_AWAY_COROSYNC = f'for file in {CONF} {KEY}; do [ ! -e "$file" ] || mv "$file" "$file$2"; done; '
-GOODBYE_S_MAX = 60.0
+LEAVE_S_MAX = 60.0
 """Generous timeout for a stopped node to disappear from the membership."""
 
 
 def remove(session: ShellSession, arguments: list[str]) -> None:
     """Remove nodes from the cluster permanently."""
-    cluster_remote_nodes.refuse_here("remove")
+    cluster_remote_nodes.reject_on_remote_node("remove")
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
         if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE):
@@ -73,23 +73,23 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
     members = [name for name in names if name not in remotes]
     _check(session, members, force)
     question = f"Stop {', '.join(names)} and remove {'it' if len(names) == 1 else 'them'} from the cluster permanently?"
-    has_person(session)
+    can_prompt(session)
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
         raise CommandError("nothing was removed: confirm at the prompt, or use -y")
     for name in remotes:
-        _empty_remote(session, name, force)
-        cluster_remote_nodes.forget(session, name, force)
+        _evacuate_remote(session, name, force)
+        cluster_remote_nodes.remove_remote_node(session, name, force)
     for name in members:
         _remove(session, name, force)
 
 
-def _empty_remote(session: ShellSession, name: str, force: bool) -> None:
+def _evacuate_remote(session: ShellSession, name: str, force: bool) -> None:
     """Move all resources off a remote node. Raise CommandError if any could be left running unmanaged."""
     if not running_on(session.read_cib(), name):
         return
     if session.backend.live and not session.dry_run:
         session.info(f"moving resources off {name}")
-        empty(session, name, force)
+        evacuate_node(session, name, force)
     elif not (force or session.dry_run):
         raise CommandError(f"resources are running on {name}: use --force to remove it anyway")
 
@@ -102,7 +102,7 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
             node_element(copy, name)
         except ActionError as error:
             raise CommandError(error.text, rc=error.rc) from None
-        if is_here(name):
+        if is_local_node(name):
             raise CommandError(f"'{name}' is the local node: run 'crm cluster leave' to remove it")
     if set(names) >= set(voters(session.backend.parsed())):
         raise CommandError("cannot remove all nodes: to stop the cluster, run 'crm cluster stop --all'")
@@ -121,7 +121,7 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
     on_corosync = session.backend.live and here.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
-    is_member = _can_be_told(session, name)
+    is_member = _is_removable_via_cluster(session, name)
     if is_member and not session.dry_run:
         _dismiss(session, name, force)
     else:
@@ -130,17 +130,17 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
         elif session.backend.live and not is_member:
             session.warning(f"the real command first stops {name} over ssh. The dry run has not checked that it can.")
         edit(session.backend, partial(remove_node, name=name), force)
-    forget_node_status(session.backend, name, name)
+    delete_node_status(session.backend, name, name)
     if session.dry_run:
         return
     session.info(f"{name} is stopped and no longer has a vote")
     if on_corosync:
         rollout = Rollout(session.backend.client())
         rollout.remove(name)
-        rollout.wait_until_in_force()
-        cluster_on_corosync.tell_off(session, rollout.off)
+        rollout.wait_until_applied()
+        cluster_on_corosync.warn_offline_nodes(session, rollout.off)
         return
-    problems = _forget(session, name, ha_cf)
+    problems = _remove_from_ha_cf(session, name, ha_cf)
     for node, problem in problems.items():
         session.error(f"{node}: {problem}")
     if problems:
@@ -148,7 +148,7 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
         raise CommandError(f"{text}: remove it from the 'node' and 'ucast' lines there")
 
 
-def _can_be_told(session: ShellSession, name: str) -> bool:
+def _is_removable_via_cluster(session: ShellSession, name: str) -> bool:
     """Return whether the node is a member and all members support removal through the cluster."""
     if not session.backend.live or name not in session.backend.client().state().members:
         return False
@@ -163,13 +163,13 @@ def _can_be_told(session: ShellSession, name: str) -> bool:
 
 def _dismiss(session: ShellSession, name: str, force: bool) -> None:
     """Make a member leave permanently. Raise CommandError if it does not leave."""
-    empty(session, name, force)
+    evacuate_node(session, name, force)
     edit(session.backend, partial(remove_node, name=name), force)
     change_files(session, RemoveNode(name, ends=True))
     _wait_until_gone(session, name, STOP_S_MAX)
 
 
-def _forget(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
+def _remove_from_ha_cf(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
     """Remove the node from ha.cf on all other nodes, and return the errors by node."""
     addresses = _addresses(session, name)
     if session.backend.live:
@@ -193,7 +193,7 @@ def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
         with suppress(ClientError):
             members = session.backend.client().change_files(None, trial=True).members
             now = {member.node: member.taken.now for member in members if member.taken.now is not None}
-            found += [address for addresses in unclaimed(now, name).values() for address in addresses]
+            found += [address for addresses in unused_addresses(now, name).values() for address in addresses]
     return tuple(dict.fromkeys(found))
 
 
@@ -206,20 +206,20 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
     if stopped.code:
         _accept_unstopped(session, stopped, ha_cf, force)
         return
-    _wait_until_gone(session, name, GOODBYE_S_MAX)
+    _wait_until_gone(session, name, LEAVE_S_MAX)
     # Move ha.cf aside, or the node would rejoin at its next boot.
     script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
     aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
     if aside.code:
         session.warning(
-            f"{name}: {why(aside)}; remove {ha_cf} on that node, or it will rejoin the cluster at its next start"
+            f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, or it will rejoin the cluster at its next start"
         )
 
 
 def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, force: bool) -> None:
     """Raise CommandError for a node that could not be stopped, unless it is offline and the removal is forced."""
     name = stopped.node
-    text = f"{name} {'did not stop' if stopped.reached else 'is unreachable over ssh'} ({why(stopped)})"
+    text = f"{name} {'did not stop' if stopped.reached else 'is unreachable over ssh'} ({command_error_text(stopped)})"
     if node_is_online(session.read_cib(), name):
         raise CommandError(f"{text} and is still a member: run 'heartbeat stop' on it, then remove it")
     if not force:

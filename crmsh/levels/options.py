@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from crmsh.caller.preferences import PREFERENCES, checked, keep, name_of
+from crmsh.caller.preferences import PREFERENCES, canonical_name, checked, save_preferences
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from manage.ground.errors import did_you_mean
 
@@ -25,23 +25,23 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _named(text: str) -> str:
-    name = name_of(text)
+    name = canonical_name(text)
     if not name:
         raise CommandError(f"there is no option '{text}'{did_you_mean(text, list(PREFERENCES))}")
     return name
 
 
-def take(session: ShellSession, name: str, value: str) -> None:
+def apply_preference(session: ShellSession, name: str, value: str) -> None:
     """Validate a preference and set it for this session. Raise CommandError if the value is invalid."""
     try:
-        session.prefer(name, checked(name, value))
+        session.set_preference(name, checked(name, value))
     except ValueError as error:
         raise CommandError(str(error)) from None
 
 
-def _keep(changes: dict[str, str | None]) -> None:
+def _save(changes: dict[str, str | None]) -> None:
     try:
-        keep(changes)
+        save_preferences(changes)
     except OSError as error:
         raise CommandError(f"cannot save the options to {error.filename}: {error.strerror}") from None
 
@@ -49,31 +49,31 @@ def _keep(changes: dict[str, str | None]) -> None:
 def set_option(session: ShellSession, arguments: list[str]) -> None:
     """Set a preference and save it in crm.conf."""
     name = _named(arguments[0])
-    take(session, name, arguments[1])
-    _keep({name: session.preference(name)})
+    apply_preference(session, name, arguments[1])
+    _save({name: session.preference(name)})
 
 
 def save(session: ShellSession, arguments: list[str]) -> None:
     """Save this session's preferences in crm.conf."""
-    _keep({name: session.preferences.get(name) for name in PREFERENCES})
+    _save({name: session.preferences.get(name) for name in PREFERENCES})
 
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
     """Restore the default preferences. As a single command, also remove them from crm.conf."""
     for name, preference in PREFERENCES.items():
         if name in session.preferences:
-            session.prefer(name, preference.default)
+            session.set_preference(name, preference.default)
     session.preferences.clear()
     if session.is_single:
-        _keep(dict.fromkeys(PREFERENCES))
+        _save(dict.fromkeys(PREFERENCES))
 
 
 def _setter(name: str) -> Callable[[ShellSession, list[str]], None]:
     def run(session: ShellSession, arguments: list[str]) -> None:
-        take(session, name, arguments[0])
+        apply_preference(session, name, arguments[0])
         if session.is_single:
             # Save the value, because the session ends after this command.
-            _keep({name: session.preference(name)})
+            _save({name: session.preference(name)})
 
     return run
 

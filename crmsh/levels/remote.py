@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from getpass import getpass
 from pathlib import Path
 
-from cib.access.lists import Subject, are_in_force
+from cib.access.lists import Subject, acls_apply
 from cib.configuration import cluster_options
 from cib.requests import Request
 from crmd.remote_access.files import CA, CA_KEY, DEFAULT_PORT, OWN_CA, SERVER, SESSIONS, USERS
@@ -16,13 +16,13 @@ from crmd.remote_access.users import SALT_BYTES, is_user_name, read_users, with_
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
 from ipc.modes import confine, make_directory
-from manage.actions.access_roles import NOTHING, ROLES, WORDS, give_role, take_lists_away
+from manage.actions.access_roles import NOTHING, ROLE_DESCRIPTIONS, ROLES, assign_role, remove_user_acl
 from manage.actions.editing import edit
-from manage.actions.other_nodes import is_here, known_nodes, put_file
+from manage.actions.other_nodes import is_local_node, known_nodes, put_file
 from manage.backend import BackendError
-from manage.certificates import NotSigned, fingerprint, issue, make_ca
+from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
 from manage.ground.errors import did_you_mean
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 COPY_TIMEOUT_S = 60.0
 _NO_ROLE = "none"
@@ -49,7 +49,7 @@ def _write(path: Path, data: bytes, mode: int = 0o600) -> None:
         confine(path.parent, 0o755)
     except OSError as error:
         raise CommandError(f"cannot create {path.parent}: {error.strerror}") from None
-    write_whole(path, data, mode)
+    write_atomically(path, data, mode)
 
 
 def _set_port(session: ShellSession, port: int) -> None:
@@ -90,7 +90,7 @@ def _user(name: str) -> str:
     return name
 
 
-def keep_users(session: ShellSession, text: str) -> None:
+def save_users(session: ShellSession, text: str) -> None:
     """Replace this node's users file."""
     _write(_directory() / USERS, text.encode())
     session.info(f"the change applies only to this node; {_COPY}")
@@ -98,7 +98,7 @@ def keep_users(session: ShellSession, text: str) -> None:
 
 def copy(session: ShellSession, arguments: list[str]) -> None:
     """Copy this node's certificates and users to the other nodes."""
-    others = [node for node in arguments or known_nodes(session.backend) if not is_here(node)]
+    others = [node for node in arguments or known_nodes(session.backend) if not is_local_node(node)]
     refused = copy_to(session, others)
     if refused:
         raise CommandError(f"the users and certificates were not updated on {', '.join(refused)}")
@@ -136,13 +136,13 @@ def users_text() -> str:
     return _read(_directory() / USERS).decode(errors="replace")
 
 
-def tell_rights(session: ShellSession, user: str) -> None:
+def note_missing_acl(session: ShellSession, user: str) -> None:
     """Print a notice if no ACL restricts the user."""
     try:
         document = session.backend.parsed()
     except BackendError:
         return  # users can be added while the cluster is stopped
-    if not are_in_force(document, Subject(user)):
+    if not acls_apply(document, Subject(user)):
         session.info(f"no ACL applies to {user}, who can therefore read and change everything")
 
 
@@ -164,8 +164,8 @@ def password(session: ShellSession, arguments: list[str]) -> None:
     secret = ask_secret(f"New password for {user}")
     if not secret:
         raise CommandError("the password must not be empty")
-    keep_users(session, with_password(users_text(), user, secret, os.urandom(SALT_BYTES)))
-    tell_rights(session, user)
+    save_users(session, with_password(users_text(), user, secret, os.urandom(SALT_BYTES)))
+    note_missing_acl(session, user)
 
 
 def certificate(session: ShellSession, arguments: list[str]) -> None:
@@ -176,16 +176,16 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"{target} exists: remove it, or use --force to replace it")
     try:
         pem = issue(_read(directory / CA), _read(directory / CA_KEY), user, server=False)
-    except NotSigned as error:
+    except InvalidCertificate as error:
         text = (
             f"cannot sign with {directory / CA_KEY} ({error}): run 'crm cluster remote enable' to create a "
             "CA, or use 'crm cluster remote trust' for a certificate from another CA"
         )
         raise CommandError(text) from None
     _write(target, pem)
-    keep_users(session, with_certificate(users_text(), user, fingerprint(pem)))
+    save_users(session, with_certificate(users_text(), user, fingerprint(pem)))
     session.info(f"{target} contains the private key: give it only to {user}, who must set CIB_cert_file to its path")
-    tell_rights(session, user)
+    note_missing_acl(session, user)
 
 
 def trust(session: ShellSession, arguments: list[str]) -> None:
@@ -193,10 +193,10 @@ def trust(session: ShellSession, arguments: list[str]) -> None:
     user, path = _user(arguments[0]), Path(arguments[1])
     try:
         known = fingerprint(_read(path))
-    except NotSigned as error:
+    except InvalidCertificate as error:
         raise CommandError(f"{path} is not a certificate: {error}") from None
-    keep_users(session, with_certificate(users_text(), user, known))
-    tell_rights(session, user)
+    save_users(session, with_certificate(users_text(), user, known))
+    note_missing_acl(session, user)
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
@@ -207,7 +207,7 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
         if name not in known:
             raise CommandError(f"there is no remote user '{name}'{did_you_mean(name, known)}")
         text = without_user(text, name)
-    keep_users(session, text)
+    save_users(session, text)
 
 
 def role(session: ShellSession, arguments: list[str]) -> None:
@@ -217,10 +217,10 @@ def role(session: ShellSession, arguments: list[str]) -> None:
         expected = f"expected one of {', '.join((*ROLES, _NO_ROLE))}"
         raise CommandError(f"there is no role '{wanted}'{did_you_mean(wanted, list(ROLES))}", (expected,))
     if wanted == _NO_ROLE:
-        edit(session.backend, lambda copy: take_lists_away(copy, user), session.force)
+        edit(session.backend, lambda copy: remove_user_acl(copy, user), session.force)
     else:
-        edit(session.backend, lambda copy: give_role(copy, user, wanted), session.force)
-    session.info(f"{user} {WORDS[NOTHING if wanted == _NO_ROLE else wanted]}")
+        edit(session.backend, lambda copy: assign_role(copy, user, wanted), session.force)
+    session.info(f"{user} {ROLE_DESCRIPTIONS[NOTHING if wanted == _NO_ROLE else wanted]}")
     if not cluster_options(session.backend.parsed()).enable_acl:
         session.info(
             "ACLs are disabled, so every user has full access; to enable them, run: crm configure property "

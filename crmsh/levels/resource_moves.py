@@ -6,8 +6,8 @@ import datetime
 from functools import partial
 
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import FORCE_WORDS, tell_edit
-from crmsh.levels.waiting import tell, wait_until_idle
+from crmsh.levels.immediate_changes import FORCE_WORDS, edit_and_report
+from crmsh.levels.waiting import print_progress, wait_until_idle
 from manage.actions import move_and_ban
 from manage.actions.editing import read_copy
 from manage.actions.move_constraints import clear, lifetime_end
@@ -19,7 +19,7 @@ KEEP = "--keep"
 """The `move` option that keeps the location constraint after the move."""
 
 
-def _move_words(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
+def _parse_move_arguments(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
     """Parse the arguments after the resource, in any order, into the node, the expiry time and the force flag."""
     node = end = ""
     force = False
@@ -50,7 +50,7 @@ def move(session: ShellSession, arguments: list[str]) -> None:
 
     def change(copy: WorkingCopy) -> list[str]:
         nonlocal node, left, stays
-        node, end, force = _move_words(copy, words)
+        node, end, force = _parse_move_arguments(copy, words)
         stays = stays or bool(end)
         moved = move_and_ban.move(copy, arguments[0], node, end, force=force or session.force)
         left = moved.left
@@ -59,7 +59,7 @@ def move(session: ShellSession, arguments: list[str]) -> None:
         return [moved.text]
 
     _wait_for_its_start(session, arguments[0], words)
-    tell_edit(session, change)
+    edit_and_report(session, change)
     if session.backend.live and not stays and not session.dry_run:
         _clear_when_settled(session, arguments[0], node, left)
 
@@ -69,7 +69,9 @@ def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> N
     if not session.backend.live or session.dry_run:
         return
     copy = read_copy(session.backend)
-    if not _move_words(copy, words)[0] and not active_nodes(copy.cib, find_resource(copy, name).get("id", "")):
+    if not _parse_move_arguments(copy, words)[0] and not active_nodes(
+        copy.cib, find_resource(copy, name).get("id", "")
+    ):
         wait_until_idle(session)
 
 
@@ -78,8 +80,8 @@ def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) 
 
     Raise CommandError if the resource did not reach the target node or did not leave its old node.
     """
-    settled = move_and_ban.settle(
-        session.backend, name, partial(tell, session), node=node, left=left, force=session.force
+    settled = move_and_ban.finish_move(
+        session.backend, name, partial(print_progress, session), node=node, left=left, force=session.force
     )
     where = f"'{settled.resource}' runs {'on ' if settled.nodes else 'nowhere'}{', '.join(settled.nodes)}"
     if not settled.is_there:
@@ -99,11 +101,11 @@ def ban_resource(session: ShellSession, arguments: list[str]) -> None:
     """Ban a resource from a node."""
 
     def change(copy: WorkingCopy) -> list[str]:
-        node, end, _ = _move_words(copy, arguments[1:])
-        return [move_and_ban.keep_from(copy, arguments[0], node, end).text]
+        node, end, _ = _parse_move_arguments(copy, arguments[1:])
+        return [move_and_ban.ban_from_node(copy, arguments[0], node, end).text]
 
     _wait_for_its_start(session, arguments[0], arguments[1:])
-    tell_edit(session, change)
+    edit_and_report(session, change)
 
 
 def clear_resource(session: ShellSession, arguments: list[str]) -> None:
@@ -114,4 +116,4 @@ def clear_resource(session: ShellSession, arguments: list[str]) -> None:
         removed = clear(copy, name, arguments[1] if len(arguments) > 1 else "")
         return [f"{identifier} was removed" for identifier in removed] or [f"there was nothing to clear for '{name}'"]
 
-    tell_edit(session, change)
+    edit_and_report(session, change)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import tell_edit
+from crmsh.levels.immediate_changes import edit_and_report
 from ipc import exit_codes
 from manage.actions.editing import ActionError, read_copy
 from manage.actions.parameters import (
@@ -40,18 +40,18 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
                     done.append(f"Deleted '{resource}' option: id={written.pair_id} name={name}")
             else:
                 written = set_parameter(copy, element, tag, name, arguments[3])
-                _refuse_nonsense(session, copy, written)
+                _validate_value(session, copy, written)
                 done.append(set_sentence(written))
             return []
 
         done: list[str] = []
-        tell_edit(session, change)
+        edit_and_report(session, change)
         session.out("\n".join(done))
 
     return run
 
 
-def _refuse_nonsense(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
+def _validate_value(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
     """Raise ActionError for an invalid value that the cluster would ignore. If forced, only warn."""
     for report in verify(copy.document):
         if report.id == written.pair_id and report.severity == "error" and not session.force:

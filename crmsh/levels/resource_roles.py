@@ -6,11 +6,11 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import tell_edit
-from crmsh.levels.waiting import tell
+from crmsh.levels.immediate_changes import edit_and_report
+from crmsh.levels.waiting import print_progress
 from ipc.on_demand import on_demand
 from manage.actions.parameters import set_meta_of
-from manage.actions.roles import left_alone, set_promotion
+from manage.actions.roles import find_unmanaged, set_promotion
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.activity import active_nodes
 
@@ -37,24 +37,24 @@ def _set_meta(session: ShellSession, names: list[str], attribute: str, value: st
         may_remove = partial(_may_remove, session)
         return [sentence for name in names for sentence in set_meta_of(copy, name, attribute, value, may_remove)]
 
-    tell_edit(session, change, with_status=False)
+    edit_and_report(session, change, with_status=False)
 
 
 def start(session: ShellSession, arguments: list[str]) -> None:
     """Set the target role of resources to Started."""
     _set_meta(session, arguments, "target-role", "Started")
-    _tell_why_not(session, arguments, "start")
+    _warn_if_unmanaged(session, arguments, "start")
 
 
-def _tell_why_not(session: ShellSession, names: list[str], verb: str) -> None:
-    for found in left_alone(session.backend, names):
+def _warn_if_unmanaged(session: ShellSession, names: list[str], verb: str) -> None:
+    for found in find_unmanaged(session.backend, names):
         session.warning(f"'{found.resource}' will not {verb} now: {found.text}")
 
 
 def stop(session: ShellSession, arguments: list[str]) -> None:
     """Set the target role of resources to Stopped."""
     _set_meta(session, arguments, "target-role", "Stopped")
-    _tell_why_not(session, arguments, "stop")
+    _warn_if_unmanaged(session, arguments, "stop")
 
 
 def restart(session: ShellSession, arguments: list[str]) -> None:
@@ -62,7 +62,7 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
     restarting.restart(
         session.backend,
         arguments,
-        partial(tell, session),
+        partial(print_progress, session),
         force=session.force,
         may_remove=partial(_may_remove, session),
     )
@@ -80,7 +80,7 @@ def _promotion(session: ShellSession, name: str, *, promoted: bool) -> None:
     def change(copy: WorkingCopy) -> list[str]:
         return set_promotion(copy, name, promoted=promoted, may_remove=partial(_may_remove, session))
 
-    tell_edit(session, change)
+    edit_and_report(session, change)
     session.out(
         f"Set '{name}' option: id={name}-meta_attributes-target-role set={name}-meta_attributes"
         f" name=target-role value={'Promoted' if promoted else 'Unpromoted'}"
@@ -100,7 +100,7 @@ def demote(session: ShellSession, arguments: list[str]) -> None:
 def manage(session: ShellSession, arguments: list[str]) -> None:
     """Set is-managed=true on resources."""
     _set_meta(session, arguments, "is-managed", "true")
-    for found in left_alone(session.backend, arguments):
+    for found in find_unmanaged(session.backend, arguments):
         session.warning(f"is-managed was set, but the cluster still does not manage '{found.resource}': {found.text}")
 
 
@@ -116,5 +116,5 @@ def maintenance(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"maintenance: expected on or off, found '{word}'")
     is_on = word in ("on", "true")
     _set_meta(session, arguments[:1], "maintenance", "true" if is_on else "false")
-    for found in left_alone(session.backend, arguments[:1]) if not is_on else ():
+    for found in find_unmanaged(session.backend, arguments[:1]) if not is_on else ():
         session.warning(f"the cluster still does not manage '{found.resource}': {found.text}")

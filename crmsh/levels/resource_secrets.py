@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Callable
 
-from crmsh.caller.opening import refuse_beside_the_node
+from crmsh.caller.opening import reject_on_trial_copy
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import ask_secret
 from crmsh.levels.resource import SECRET_USAGE
@@ -57,7 +57,7 @@ def _write(session: ShellSession, of: Secret, value: str | None) -> None:
     edit(session.backend, change, session.force)
 
 
-def _reaches_files(session: ShellSession, instead: str) -> bool:
+def _may_change_files(session: ShellSession, instead: str) -> bool:
     """Return whether the secret files may be changed.
 
     They always belong to the running cluster, so a dry run only prints `instead`, and a copy of the CIB raises Failure.
@@ -65,13 +65,13 @@ def _reaches_files(session: ShellSession, instead: str) -> bool:
     if session.dry_run:
         session.info(instead)
         return False
-    refuse_beside_the_node(session.backend, "'resource secret'")
+    reject_on_trial_copy(session.backend, "'resource secret'")
     return True
 
 
-def _spread(session: ShellSession, of: Secret, value: str) -> None:
+def _distribute(session: ShellSession, of: Secret, value: str) -> None:
     """Write the secret to all nodes, before the CIB refers to it. The command fails if any node is missed."""
-    if not _reaches_files(session, f"the value of '{of.name}' would be written to a file on each node"):
+    if not _may_change_files(session, f"the value of '{of.name}' would be written to a file on each node"):
         return
     for failure in of.write(value, _nodes(session)):
         session.error(
@@ -90,7 +90,7 @@ def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
             "the value was visible in the process list and is in your shell history: to be prompted "
             f"instead, run 'crm resource secret {of.resource} set {of.name}'"
         )
-    _spread(session, of, value)
+    _distribute(session, of, value)
     if known:
         session.info(
             f"the cluster does not detect a changed secret: run 'crm resource restart {of.resource}' to apply it"
@@ -105,7 +105,7 @@ def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
         raise CommandError(f"'{of.resource}' has no parameter '{of.name}'")
     if value == MARK:
         raise CommandError(f"'{of.name}' is already stored as a secret")
-    _spread(session, of, value)
+    _distribute(session, of, value)
     _write(session, of, MARK)
     if session.backend.live:
         run, name = NodeDirectories.from_environment().run, of.resource
@@ -120,7 +120,7 @@ def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
 def _unstash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
         raise CommandError(f"'{of.name}' is not stored as a secret")
-    _end_files(session, of, of.read())
+    _remove_files(session, of, of.read())
 
 
 def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
@@ -129,12 +129,12 @@ def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
             f"'{of.name}' is not stored as a secret: run 'crm resource param {of.resource} delete {of.name}' "
             "to delete it"
         )
-    _end_files(session, of, None)
+    _remove_files(session, of, None)
 
 
-def _end_files(session: ShellSession, of: Secret, value: str | None) -> None:
+def _remove_files(session: ShellSession, of: Secret, value: str | None) -> None:
     """Set or delete the parameter in the CIB, then remove the secret files. Raise Failure if a file remains."""
-    removes = _reaches_files(session, f"the secret file for '{of.name}' would be removed from each node")
+    removes = _may_change_files(session, f"the secret file for '{of.name}' would be removed from each node")
     if removes:
         _refuse_unpermitted(of)
     _write(session, of, value)

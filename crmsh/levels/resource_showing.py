@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework import ShellSession
-from crmsh.levels.root_commands import tell_leftovers
+from crmsh.levels.root_commands import report_leftover_constraints
 from crmsh.tools import crm_mon
 from crmsh.tools.resource_history import operation_lines
 from ipc.on_demand import on_demand
@@ -37,7 +37,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         return
     options = ["-1", "--exclude=all", "--include=resources", "-r"]
     crm_mon.run(options, session.backend, session.out_stream, session.err_stream, colours=session.colours)
-    tell_leftovers(session)
+    report_leftover_constraints(session)
 
 
 def locate(session: ShellSession, arguments: list[str]) -> None:

@@ -16,7 +16,7 @@ from manage.actions.nodes import node_element
 from manage.actions.tracing import trace as let_trace
 from manage.actions.tracing import untrace as end_trace
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.current_work import sentences
+from manage.status.current_work import describe_pending
 from manage.status.failures import failure_lines
 from manage.status.locating import primitive_names
 from manage.status.reader import read_status
@@ -29,7 +29,7 @@ def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None
 
     def ask(name: str) -> Done:
         client = session.backend.client()
-        return client.cleanup(name, node, refresh=refresh, limit_ms=_tell_under_way(session, name, node))
+        return client.cleanup(name, node, refresh=refresh, limit_ms=_report_pending(session, name, node))
 
     try:
         if resource:
@@ -48,7 +48,7 @@ def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None
     )
 
 
-def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
+def _report_pending(session: ShellSession, resource: str, node: str) -> int:
     """Print the operations that must finish before the cleanup, and return their longest timeout in milliseconds."""
     data = session.backend.parsed()
     status = read_status(data)
@@ -59,7 +59,7 @@ def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
         if (inside is None or base_name(each.resource) in inside) and node in ("", each.node)
     ]
     status.fencing = []
-    for sentence in sentences(status, int(time.time())):
+    for sentence in describe_pending(status, int(time.time())):
         session.info(f"waiting for a pending operation: {sentence}")
     return max((each.limit_ms for each in status.under_way), default=0)
 

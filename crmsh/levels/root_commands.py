@@ -42,10 +42,10 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     if code:
         raise CommandError("the status could not be shown", rc=code)
     if not any("output-as" in option or option in ("-s", "-X") for option in options):
-        tell_leftovers(session)
+        report_leftover_constraints(session)
 
 
-def tell_leftovers(session: ShellSession) -> None:
+def report_leftover_constraints(session: ShellSession) -> None:
     """Report the constraints from earlier moves and bans that still restrict placement."""
     if b'"cli-' not in session.backend.read():
         return

@@ -11,24 +11,24 @@ import re
 from collections.abc import Mapping
 from functools import partial
 
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.candidates import source
-from heartbeat.config.engine import kept_engine
+from heartbeat.config.engine import recorded_engine
 from heartbeat.messages import Engine
 from host.placing import sbd_unit
 from ipc.directories import NodeDirectories
 from manage.actions.editing import edit, read_copy
 from manage.actions.editing_node_files import change_file
-from manage.actions.other_nodes import is_here, known_nodes, put_file, run_on, why
+from manage.actions.other_nodes import command_error_text, is_local_node, known_nodes, put_file, run_on
 from manage.actions.parameters import find_resource, get_parameter, set_parameter
 from manage.actions.sbd import (
     DEFAULTS,
     POWER_TIMEOUT_S,
     SbdDaemon,
     longest_wait,
-    look,
-    patience_for,
+    power_timeout_for,
+    query_sbd_daemons,
     read_slots,
     read_timeouts,
     write_disk,
@@ -62,7 +62,7 @@ _HELP = {
 
 def _engine() -> Engine:
     """Return the name of the cluster stack. sbd starts and stops with the systemd unit of that name."""
-    return kept_engine(NodeDirectories.from_environment().state)
+    return recorded_engine(NodeDirectories.from_environment().state)
 
 
 def _restart() -> str:
@@ -78,7 +78,7 @@ def _nodes(session: ShellSession) -> list[str]:
 
 def _reader(nodes: list[str]) -> str:
     """Return the node from which to access the shared disks, preferring the local node."""
-    return next(filter(is_here, nodes), nodes[0])
+    return next(filter(is_local_node, nodes), nodes[0])
 
 
 def _fencing(copy: WorkingCopy) -> dict[str, list[str]]:
@@ -97,7 +97,7 @@ def _fencing(copy: WorkingCopy) -> dict[str, list[str]]:
 def status(session: ShellSession, arguments: list[str]) -> None:
     """Print the disks that each node watches and their slots, and check that SBD fencing is reliable."""
     nodes = _nodes(session)
-    watchers = look(nodes)
+    watchers = query_sbd_daemons(nodes)
     for watcher in watchers:
         watched = f"watches {', '.join(watcher.watched)}" if watcher.watched else "does not watch any disk"
         session.out(f"{watcher.node}: {watcher.problem or watched}")
@@ -105,18 +105,20 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     disks = list(dict.fromkeys(disk for watcher in watchers for disk in watcher.disks))
     timeouts = read_timeouts(reader, disks)
     for disk in disks:
-        session.out(f"{disk}: {_in_words(timeouts[disk])}")
+        session.out(f"{disk}: {_format_timeouts(timeouts[disk])}")
         for slot in read_slots(reader, disk):
             session.out(f"  {slot.node}: {slot.message}{f' from {slot.sender}' if slot.sender else ''}")
-    if not _tell_doubts(session, watchers, timeouts):
+    if not _report_problems(session, watchers, timeouts):
         raise CommandError("SBD fencing is not reliable: see the errors above")
 
 
-def _in_words(timeouts: Mapping[str, int]) -> str:
+def _format_timeouts(timeouts: Mapping[str, int]) -> str:
     return ", ".join(f"{name} {value} s" for name, value in timeouts.items()) or "not initialised for sbd"
 
 
-def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Mapping[str, Mapping[str, int]]) -> bool:
+def _report_problems(
+    session: ShellSession, watchers: list[SbdDaemon], timeouts: Mapping[str, Mapping[str, int]]
+) -> bool:
     """Report problems with the SBD setup. Return False if fencing would fail or would falsely report success."""
     copy = read_copy(session.backend)
     fencing, safe = _fencing(copy), True
@@ -148,8 +150,8 @@ def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Map
     wait = longest_wait(timeouts)
     for name in [name for name in fencing if not _is_stopped(copy, name)]:
         given = _power_timeout(copy, name, POWER_TIMEOUT_S)
-        if 0 < given < patience_for(wait):
-            remedy = f"run 'crm resource param {name} set power_timeout {patience_for(wait)}'"
+        if 0 < given < power_timeout_for(wait):
+            remedy = f"run 'crm resource param {name} set power_timeout {power_timeout_for(wait)}'"
             if not _power_timeout(copy, name, 0):
                 session.warning(f"on nodes with an earlier version, '{name}' times out after only {given} s: {remedy}")
             elif given <= wait:
@@ -181,11 +183,11 @@ def _show(session: ShellSession, parts: list[str]) -> None:
         if part not in _PARTS:
             raise CommandError(f"configure show: unknown part '{part}'{did_you_mean(part, list(_PARTS))}")
     nodes = _nodes(session)
-    watchers = look(nodes)
+    watchers = query_sbd_daemons(nodes)
     for part in parts or _PARTS:
         if part == "disk_metadata":
             found = read_timeouts(_reader(nodes), dict.fromkeys(disk for w in watchers for disk in w.disks))
-            session.out("\n".join(f"{disk}: {_in_words(timeouts)}" for disk, timeouts in found.items()))
+            session.out("\n".join(f"{disk}: {_format_timeouts(timeouts)}" for disk, timeouts in found.items()))
         elif part == "sysconfig":
             for watcher in watchers:
                 lines = [f"{watcher.node}: {name}={value}" for name, value in watcher.settings.items()]
@@ -203,18 +205,18 @@ def device(session: ShellSession, arguments: list[str]) -> None:
     verb, *named = arguments
     if verb not in ("add", "remove"):
         raise CommandError(f"device: unknown action '{verb}': expected add or remove")
-    watchers = _all_known(session)
+    watchers = _query_all_nodes(session)
     disks = _configured(watchers)
     if verb == "add":
         if known := [disk for disk in named if disk in disks]:
             raise CommandError(f"{', '.join(known)} is used already")
-        _arrange(session, watchers, [*disks, *named], {})
+        _apply_settings(session, watchers, [*disks, *named], {})
         return
     if unknown := [disk for disk in named if disk not in disks]:
         raise CommandError(f"{', '.join(unknown)} is not used; sbd uses {', '.join(disks) or 'no disk'}")
     if set(named) == set(disks):
         raise CommandError("cannot remove the last disk: run 'crm sbd purge' to disable SBD fencing")
-    _arrange(session, watchers, [disk for disk in disks if disk not in named], {})
+    _apply_settings(session, watchers, [disk for disk in disks if disk not in named], {})
 
 
 def configure(session: ShellSession, arguments: list[str]) -> None:
@@ -238,8 +240,8 @@ def configure(session: ShellSession, arguments: list[str]) -> None:
             raise CommandError(f"configure: {name}: '{value}' is not a number of seconds above 0")
     if "watchdog" in timeouts:
         timeouts.setdefault("msgwait", 2 * timeouts["watchdog"])
-    watchers = _all_known(session)
-    _arrange(session, watchers, disks or _configured(watchers), timeouts, watchdog)
+    watchers = _query_all_nodes(session)
+    _apply_settings(session, watchers, disks or _configured(watchers), timeouts, watchdog)
 
 
 def _path(text: str) -> str:
@@ -248,12 +250,12 @@ def _path(text: str) -> str:
     return text
 
 
-def _all_known(session: ShellSession) -> list[SbdDaemon]:
+def _query_all_nodes(session: ShellSession) -> list[SbdDaemon]:
     """Return the state of sbd on all nodes.
 
     Raise CommandError if a node cannot be queried, because it would miss the change.
     """
-    watchers = look(_nodes(session))
+    watchers = query_sbd_daemons(_nodes(session))
     for watcher in watchers:
         if watcher.problem:
             session.error(f"{watcher.node}: {watcher.problem}")
@@ -266,7 +268,7 @@ def _configured(watchers: list[SbdDaemon]) -> list[str]:
     return list(dict.fromkeys(disk for watcher in watchers for disk in watcher.disks))
 
 
-def _arrange(
+def _apply_settings(
     session: ShellSession, watchers: list[SbdDaemon], disks: list[str], timeouts: dict[str, int], watchdog: str = ""
 ) -> None:
     """Configure the disks and timeouts on all nodes, effective at their next start. Other settings are kept."""
@@ -280,24 +282,24 @@ def _arrange(
         text = f"a node may take {2 * wanted['watchdog']} s, twice its watchdog-timeout, to reset"
         raise CommandError(f"msgwait-timeout={wanted['msgwait']} is too short: {text}")
     fresh = [disk for disk in disks if not there[disk] or not wanted.items() <= there[disk].items()]
-    _ask(session, watchers, fresh)
+    _confirm_initialisation(session, watchers, fresh)
     if session.dry_run:
         session.out(f"sbd would use {', '.join(disks)}")
         return
     if not set(before) <= set(disks):
-        _fence_through_fewer(session, disks)
-    _let_fencing_wait(session, wanted["msgwait"])
+        _restrict_fence_devices(session, disks)
+    _raise_power_timeouts(session, wanted["msgwait"])
     for disk in fresh:
         if problem := write_disk(_reader(nodes), disk, wanted):
             raise CommandError(f"{disk} could not be written: {problem}")
     values = {"SBD_DEVICE": ";".join(disks), "SBD_PACEMAKER": "no", "SBD_SYNC_RESOURCE_STARTUP": "no"}
     values |= {"SBD_WATCHDOG_DEV": watchdog} if watchdog else {}
     problems = change_file(nodes, SETTINGS, partial(with_settings, values=values))
-    _tell_failures(session, problems, f"{SETTINGS} could not be updated")
+    _report_failures(session, problems, f"{SETTINGS} could not be updated")
     for ran in put_file(nodes, str(sbd_unit.DROP_IN), sbd_unit.TEXTS[_engine()].encode(), 0o644, _SERVICE_S_MAX):
         if ran.code:
-            session.warning(f"{ran.node}: {sbd_unit.DROP_IN} could not be written: {why(ran)}")
-    _let_start(session, nodes, sbd_unit.REQUIRED)
+            session.warning(f"{ran.node}: {sbd_unit.DROP_IN} could not be written: {command_error_text(ran)}")
+    _run_systemctl(session, nodes, sbd_unit.REQUIRED)
     session.info(f"sbd will use {', '.join(disks)} after each node is restarted: {_restart()}")
     session.info("then run 'crm sbd status' to check the result and see the next step")
     if len(disks) == 1:
@@ -333,35 +335,37 @@ def _check_watchdogs(watchers: list[SbdDaemon], wanted: str) -> None:
             raise CommandError(f"there is no watchdog {path} on {watcher.node}: {text}")
 
 
-def _ask(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> None:
+def _confirm_initialisation(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> None:
     """Ask before initialising disks. Raise CommandError if they are in use or the user declines."""
     if used := [watcher.node for watcher in watchers if set(watcher.watched) & set(fresh)]:
         text = f"sbd watches {', '.join(fresh)} on {', '.join(used)}, and may reset a node if the disk is reinitialised"
         raise CommandError(f"{text}: stop all nodes first with 'systemctl stop {_engine()}'")
     question = f"All data on {', '.join(fresh)} will be lost. Continue?"
-    has_person(session)
+    can_prompt(session)
     if fresh and not session.dry_run and not session.confirm(question):
         raise CommandError(
             f"nothing was changed: all data on {', '.join(fresh)} would be lost; confirm at the prompt, or use -y"
         )
 
 
-def _let_fencing_wait(session: ShellSession, wait: int) -> None:
+def _raise_power_timeouts(session: ShellSession, wait: int) -> None:
     """Raise the power_timeout of the fence_sbd resources so that it covers msgwait."""
     copy = read_copy(session.backend)
-    hasty = [name for name in _fencing(copy) if 0 < _power_timeout(copy, name, POWER_TIMEOUT_S) < patience_for(wait)]
+    hasty = [
+        name for name in _fencing(copy) if 0 < _power_timeout(copy, name, POWER_TIMEOUT_S) < power_timeout_for(wait)
+    ]
 
     def change(copy: WorkingCopy) -> None:
         for name in hasty:
-            value = str(patience_for(wait))
+            value = str(power_timeout_for(wait))
             set_parameter(copy, find_resource(copy, name), "instance_attributes", "power_timeout", value, join=True)
 
     if hasty:
         edit(session.backend, change, session.force)
-        session.info(f"power_timeout of {', '.join(hasty)} was raised to {patience_for(wait)} s")
+        session.info(f"power_timeout of {', '.join(hasty)} was raised to {power_timeout_for(wait)} s")
 
 
-def _fence_through_fewer(session: ShellSession, disks: list[str]) -> None:
+def _restrict_fence_devices(session: ShellSession, disks: list[str]) -> None:
     """Restrict the fence_sbd resources to `disks`. Raise CommandError if a resource would have no disk left."""
 
     def change(copy: WorkingCopy) -> None:
@@ -376,14 +380,14 @@ def _fence_through_fewer(session: ShellSession, disks: list[str]) -> None:
     edit(session.backend, change, session.force)
 
 
-def _let_start(session: ShellSession, nodes: list[str], words: list[str]) -> None:
+def _run_systemctl(session: ShellSession, nodes: list[str], words: list[str]) -> None:
     """Run systemctl on the nodes to enable or disable starting sbd with the cluster."""
     for ran in run_on(nodes, ["systemctl", *words], _SERVICE_S_MAX):
         if ran.code:
-            session.warning(f"{ran.node}: 'systemctl {' '.join(words)}' failed there: {why(ran)}")
+            session.warning(f"{ran.node}: 'systemctl {' '.join(words)}' failed there: {command_error_text(ran)}")
 
 
-def _tell_failures(session: ShellSession, problems: dict[str, str], text: str) -> None:
+def _report_failures(session: ShellSession, problems: dict[str, str], text: str) -> None:
     for node, problem in problems.items():
         session.error(f"{node}: {problem}")
     if problems:
@@ -396,7 +400,7 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
     if session.dry_run:
         session.out(f"{', '.join(fencing) or 'no resource'} would be deleted, and sbd would use no disk")
         return
-    has_person(session)
+    can_prompt(session)
     if not session.confirm("Disable SBD fencing on all nodes?"):
         raise CommandError("nothing was changed: confirm at the prompt, or use -y")
     # Delete the fence devices before the nodes stop watching the disks.
@@ -407,8 +411,8 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
             "cannot fail over"
         )
     problems = change_file(nodes, SETTINGS, partial(with_settings, values={"SBD_DEVICE": ""}))
-    _tell_failures(session, problems, f"{SETTINGS} still lists disks")
-    _let_start(session, nodes, ["disable", "sbd.service"])
+    _report_failures(session, problems, f"{SETTINGS} still lists disks")
+    _run_systemctl(session, nodes, ["disable", "sbd.service"])
     session.info(f"sbd keeps running until each node is stopped: {_restart()}")
 
 
@@ -419,7 +423,7 @@ def _complete_device(session: ShellSession, before: list[str], text: str) -> lis
     if not before:
         return [Completion("add", "add a disk"), Completion("remove", "remove a disk")]
     if before[0] == "remove":
-        return [Completion(disk) for disk in _configured(look(_nodes(session))) if disk not in before]
+        return [Completion(disk) for disk in _configured(query_sbd_daemons(_nodes(session))) if disk not in before]
     return source(session, "file")
 
 

@@ -7,7 +7,7 @@ import time
 from cib.tree.xml import Element
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.immediate_changes import FORCE_WORDS
-from manage.actions.tickets import change_ticket, forget_ticket
+from manage.actions.tickets import change_ticket, delete_ticket_state
 from manage.ground.errors import did_you_mean
 from manage.tickets import SWITCHES, TicketAttributes, tickets
 
@@ -44,7 +44,7 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
         or (verb in _QUESTIONS and session.confirm(_QUESTIONS[verb].format(name)))
     )
     if verb == "delete":
-        forget_ticket(session.backend, root, name, force=force)
+        delete_ticket_state(session.backend, root, name, force=force)
     else:
         attribute, value = SWITCHES[verb]
         change_ticket(session.backend, root, name, {attribute: value}, [], force=force)

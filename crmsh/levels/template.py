@@ -6,7 +6,7 @@ from pathlib import Path
 
 from crmsh.levels import configure
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.levels.wizards import complete_parameters, find_wizard, refused
+from crmsh.levels.wizards import complete_parameters, find_wizard, wizard_errors
 from crmsh.shell.candidates import source
 from crmsh.shell.programs import edit_file
 from crmsh.shell.stored_parameters import path_of, read_objects, stored_names, text_of
@@ -14,7 +14,7 @@ from ipc.modes import make_directory
 from manage.configuration.load_objects import load_objects
 from manage.ground.errors import did_you_mean
 from manage.ground.options import named_values
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 from manage.language.objects import ConfigurationObject
 from manage.language.translation import write
 from manage.language.write import Writer
@@ -26,7 +26,7 @@ def _file(session: ShellSession, arguments: list[str]) -> Path:
     name = arguments[0] if arguments else session.template
     if not name:
         raise CommandError("specify a configuration, or select one with 'load' first")
-    with refused(name):
+    with wizard_errors(name):
         path = path_of(name)
     if not path.is_file():
         raise CommandError(f"there is no configuration '{name}'{did_you_mean(name, stored_names())}")
@@ -40,7 +40,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
     wizards = [find_wizard(word) for word in words[:at]]
     if not wizards:
         raise CommandError("new: expected the name of a wizard: 'list templates' shows them")
-    with refused(name):
+    with wizard_errors(name):
         path, text = path_of(name), text_of(wizards, named_values(words[at + 1 :]))
     if path.exists() and not session.force:
         raise CommandError(f"the configuration '{name}' exists: delete it first")
@@ -48,7 +48,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
         make_directory(path.parent, 0o700)
     except OSError as error:
         raise CommandError(f"cannot create {path.parent}: {error.strerror}") from None
-    write_whole(path, text.encode(), 0o600)
+    write_atomically(path, text.encode(), 0o600)
     session.template = name
 
 
@@ -65,7 +65,7 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _objects(session: ShellSession, path: Path) -> list[ConfigurationObject]:
-    with refused(path.name):
+    with wizard_errors(path.name):
         return read_objects(path.read_text(encoding="utf-8", errors="replace"), session.copy)
 
 

@@ -9,18 +9,18 @@ from typing import Any
 
 from cib.tree.xml import to_line
 from crmsh.levels.configure_commit import report_problems, write_copy
-from crmsh.levels.confirmations import has_person
+from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.candidates import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
 from manage.ground.options import named_values
-from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
+from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
 from manage.wizards.describing import as_entry, as_value, list_text, page_text
 from manage.wizards.filling import WizardError, fill, is_wanted, problem_of
-from manage.wizards.finding import with_found
-from manage.wizards.placing import place
+from manage.wizards.finding import with_detected_values
+from manage.wizards.placing import apply_wizard
 
 _LONGEST_DIALOG = 5
 """The maximum number of attempts to answer one prompt."""
@@ -38,7 +38,7 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     name, *words = arguments
     if len(words) == 1 and "=" not in words[0]:  # accept crmsh's `all`; everything is always shown
         words = []
-    with refused(name):
+    with wizard_errors(name):
         session.out(page_text(find_wizard(name), named_values(words)))
 
 
@@ -53,16 +53,16 @@ def find_wizard(name: str) -> Wizard:
 def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> str:
     """Add the wizard's objects to a fresh working copy and return their text. Raise CommandError or LanguageError."""
     session.drop_copy()
-    with refused(wizard.name):
-        filled = fill(wizard, with_found(wizard.name, given), session.copy.node_names())
-        place(session.copy, filled)
-    for doubt in filled.doubts():
+    with wizard_errors(wizard.name):
+        filled = fill(wizard, with_detected_values(wizard.name, given), session.copy.node_names())
+        apply_wizard(session.copy, filled)
+    for doubt in filled.warnings():
         session.warning(doubt)
     return text_of(session.copy, changed_objects(session.copy), session.style)
 
 
 @contextmanager
-def refused(name: str) -> Iterator[None]:
+def wizard_errors(name: str) -> Iterator[None]:
     """Convert a WizardError about invalid parameters into a CommandError."""
     try:
         yield
@@ -122,13 +122,13 @@ def _made(session: ShellSession) -> str:
 
 def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> dict[str, str]:
     """On a terminal, prompt for missing required parameters and for recommended optional components."""
-    missing = [s for s in slots(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
-    if not missing or not has_person(session):
+    missing = [s for s in all_parameters(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
+    if not missing or not can_prompt(session):
         return given
     session.info(f"{wizard.summary}. An empty answer cancels the wizard.")
     answers = {**given, **{slot.name: _answer(session, slot) for slot in missing}}
     for part in wizard.includes:
-        asked = [s for s in slots(wizard) if s.part is part and s.required and not is_wanted(s, answers)]
+        asked = [s for s in all_parameters(wizard) if s.part is part and s.required and not is_wanted(s, answers)]
         if part.if_missing and asked and (first := _answer(session, asked[0], may_be_empty=True)):
             answers |= {asked[0].name: first, **{slot.name: _answer(session, slot) for slot in asked[1:]}}
     return answers
@@ -208,7 +208,7 @@ def complete_parameters(session: ShellSession, before: list[str], text: str) -> 
         return source(session, "wizard")
     if before[0] not in names():
         return []
-    found = slots(load(before[0]))
+    found = all_parameters(load(before[0]))
     name, equals, _ = text.partition("=")
     if equals:
         return [Completion(f"{name}={value}") for slot in found if slot.name == name for value in _known(session, slot)]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from cib.tree.schema_versions import schema_names
 from crmsh.caller.shadow_copies import shadow_names
-from crmsh.levels.console import ON_NODE
+from crmsh.levels.console import SUBCOMMANDS
 from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.history_saved import history_of, saved_names
 from manage.agents.metadata import agent_types, providers_of, standards
@@ -15,7 +15,7 @@ from manage.configuration.properties import PROPERTY_DEFAULTS
 from manage.configuration.sections import KIND_OF, RESOURCES, kind_of, object_id
 from manage.history.times import show_time
 from manage.wizards.definition import load, names
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 REQUIRED = "required: "
 """The prefix of a required parameter's description."""
@@ -62,7 +62,7 @@ def _files(session: ShellSession) -> list[Completion]:
 
 
 def _documents(session: ShellSession) -> list[Completion]:
-    words = (Completion(word, text) for word, text in ON_NODE.items())
+    words = (Completion(word, text) for word, text in SUBCOMMANDS.items())
     return [*words, *_files(session), *(Completion(f"shadow:{name}", "shadow CIB") for name in shadow_names())]
 
 
@@ -95,7 +95,7 @@ def _past_nodes(session: ShellSession) -> list[Completion]:
 
 
 def _transitions(session: ShellSession) -> list[Completion]:
-    zone = zone_here()
+    zone = process_zone()
     return [Completion(str(kept.number), show_time(kept.at, zone)) for kept in history_of(session).inputs()]
 
 

@@ -6,14 +6,14 @@ import os
 import sys
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend, refuse_beside_the_node
+from crmsh.caller.opening import open_backend, reject_on_trial_copy
 from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.secret_files import MARK
 from manage.actions.editing import edit, read_copy
 from manage.actions.other_nodes import known_nodes
 from manage.actions.parameters import delete_parameter, find_resource, get_parameter
-from manage.actions.secrets import Secret, kept_secrets
+from manage.actions.secrets import Secret, stored_secrets
 from manage.backend import Backend
 from manage.ground.failure import Failure
 from manage.ground.options import Option, UsageError
@@ -53,9 +53,9 @@ def _answer(call: ToolCall) -> int:
     backend = open_backend()
     nodes = known_nodes(backend) if backend.live else [os.uname().nodename]
     if words[0] == "sync" or (no_cib and words[0] in ("set", "delete")):
-        refuse_beside_the_node(backend, f"'{words[0]}'")
+        reject_on_trial_copy(backend, f"'{words[0]}'")
     if words[0] == "sync":
-        return _tell([failure for each in kept_secrets() for failure in each.write(each.read(), nodes)])
+        return _report_failures([failure for each in stored_secrets() for failure in each.write(each.read(), nodes)])
     command, resource, name, *value = words
     of = Secret(resource, name)
     if no_cib:
@@ -65,7 +65,7 @@ def _answer(call: ToolCall) -> int:
     if command == "delete" and known != MARK:
         return _delete_plain(backend, of, nodes)
     if command == "get":
-        call.say(f"{of.read()}\n")
+        call.print_text(f"{of.read()}\n")
         return exit_codes.OK
     if command == "check":
         return _check(of, nodes)
@@ -79,7 +79,7 @@ def _in_cib(backend: Backend, of: Secret) -> str | None:
 def _delete_plain(backend: Backend, of: Secret, nodes: list[str]) -> int:
     """Delete a parameter that is not a secret, and any leftover secret files for it."""
     edit(backend, lambda copy: delete_parameter(copy, find_resource(copy, of.resource), _TAG, of.name))
-    return _tell(of.remove(nodes)) if backend.live and os.path.exists(of.path) else exit_codes.OK
+    return _report_failures(of.remove(nodes)) if backend.live and os.path.exists(of.path) else exit_codes.OK
 
 
 def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> None:
@@ -99,25 +99,25 @@ def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> No
 
 def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nodes: list[str]) -> int:
     if command == "get":
-        call.say(f"{of.read()}\n")
+        call.print_text(f"{of.read()}\n")
         return exit_codes.OK
     if command == "check":
         return _check(of, nodes)
     if command == "delete":
-        return _tell(of.remove(nodes))
+        return _report_failures(of.remove(nodes))
     if command == "set" and value:
-        return _tell(of.write(value[0], nodes))
+        return _report_failures(of.write(value[0], nodes))
     raise UsageError("-C can be used only with get, check, delete, or set with a value")
 
 
 def _check(of: Secret, nodes: list[str]) -> int:
     """Report the nodes whose secret differs. Print nothing on success, as scripts expect."""
     wrong = [f"{node}: {what}" for node, what in of.compare(nodes).items() if what]
-    _tell(wrong)
+    _report_failures(wrong)
     return exit_codes.DIGEST if wrong else exit_codes.OK
 
 
-def _tell(failures: list[str]) -> int:
+def _report_failures(failures: list[str]) -> int:
     sys.stderr.write("".join(f"WARNING: {failure}\n" for failure in failures))
     return exit_codes.ERROR if failures else exit_codes.OK
 

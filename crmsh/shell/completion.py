@@ -35,7 +35,7 @@ def _candidates(session: ShellSession, words: list[Word], current: Word) -> list
     if found.keyword:
         return object_candidates(session, found.object_words(words), current)
     if found.everywhere:
-        return _everywhere_candidates(session, found.everywhere, texts[found.place + 1 :])
+        return _builtin_candidates(session, found.everywhere, texts[found.place + 1 :])
     if found.command is not None and found.command.complete is not None:
         return found.command.complete(session, texts[found.place + 1 :], current.text)
     if found.command is not None:
@@ -43,7 +43,7 @@ def _candidates(session: ShellSession, words: list[Word], current: Word) -> list
     return [] if found.unknown else _level_candidates(found.level, bool(words))
 
 
-def _everywhere_candidates(session: ShellSession, name: str, words: list[str]) -> list[Completion]:
+def _builtin_candidates(session: ShellSession, name: str, words: list[str]) -> list[Completion]:
     """Return the completions for the arguments of `help` and `cd`."""
     if name == "cd":
         above = [

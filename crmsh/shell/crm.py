@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING
 
 from crmsh.caller.frame import INTERRUPTED
 from crmsh.caller.opening import open_backend
-from crmsh.caller.preferences import EDIT_PREFIX, checked, directory, distrusted, name_of, place_of_edits
+from crmsh.caller.preferences import EDIT_PREFIX, canonical_name, checked, directory, distrusted, edit_directory
 from crmsh.caller.preferences import load as load_preferences
 from crmsh.caller.shadow_copies import shadow_path
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ANSWERS, Quit, ShellSession
+from crmsh.levels.framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
-from crmsh.shell.tidy_end import tidy_end
+from crmsh.shell.tidy_end import exit_on_signal
 from ipc.digits import is_number
 from ipc.on_demand import on_demand
 from ipc.version import VERSION
-from manage.ground.failure import Failure, in_words
+from manage.ground.failure import Failure, format_os_error
 from manage.ground.options import REQUIRED, Option, Parsed, UsageError, help_text, parse
 from manage.ground.text_files import piped_text, text_of
 from manage.language.grammar_tables import keep_tables_in
@@ -59,7 +59,7 @@ OPTIONS = (
 )
 CRMSH_VERSION = "5.0.0"
 """The crmsh release that this shell is compatible with. Scripts look for `crm X.Y.Z` in the version output."""
-_LEAVING_THE_CIB = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
+_NON_SWITCHING_COMMANDS = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
 """Commands of the `cib` level that never switch to another CIB."""
 DISPLAYS = ("plain", "color", "color-always", "uppercase")
 
@@ -92,7 +92,7 @@ def main(argv: list[str] | None = None) -> int:
         sys.stdout.write("".join(f"{candidate.text}\n" for candidate in found))
         return 0
     try:
-        with tidy_end():
+        with exit_on_signal():
             return _run(session, given, words)
     except BrokenPipeError:
         return _broken_pipe()
@@ -100,20 +100,20 @@ def main(argv: list[str] | None = None) -> int:
         sys.stderr.write("\n")
         return INTERRUPTED
     except OSError as error:
-        session.error(in_words(error))
+        session.error(format_os_error(error))
         return 1
     finally:
         for name in session.own_shadows.values():
             with suppress(OSError):
                 shadow_path(name).unlink()
         if session.history is not None:
-            session.history.source.give_up()
+            session.history.source.close()
 
 
 def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
     """Run the start-up file, then the script, command or prompt that the command line selects."""
     if _has_edits():
-        for sentence in edited_texts.interrupted(session.obscured):
+        for sentence in edited_texts.recover_interrupted_edits(session.obscured):
             session.info(sentence)
     if not _run_start_file(session) and (given.has("file") or words or not sys.stdin.isatty()):
         return 1
@@ -129,7 +129,7 @@ def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
 def _has_edits() -> bool:
     """Return whether any editor directories exist, from a running shell or a killed one. This is a cheap pre-check."""
     try:
-        return any(name.startswith(EDIT_PREFIX) for name in os.listdir(place_of_edits()))
+        return any(name.startswith(EDIT_PREFIX) for name in os.listdir(edit_directory()))
     except OSError:
         return False
 
@@ -150,7 +150,7 @@ def _open_session(given: Parsed) -> ShellSession:
     preferences, problems = load_preferences()
     for text in given.all("option"):
         name, _, value = text.partition("=")
-        known = name_of(name)
+        known = canonical_name(name)
         if not known:
             raise UsageError(f"--opt {text}: there is no option '{name}': 'crm options show all' lists them")
         try:
@@ -214,9 +214,9 @@ def _split(arguments: list[str]) -> tuple[list[str], list[str]]:
 def _run_words(session: ShellSession, words: list[str]) -> int:
     """Run the command given on the command line. A level name alone starts the prompt at that level."""
     answers = []
-    while len(words) > 1 and words[-1] in ANSWERS:
+    while len(words) > 1 and words[-1] in CHANGE_OPTIONS:
         answers.append(words.pop())
-    session.take_answers(answers)
+    session.apply_options(answers)
     depth = len(session.path)
     session.is_single = True
     try:
@@ -284,7 +284,7 @@ def _chooses_cib(session: ShellSession, line: str) -> bool:
         return "cib" in "".join(words[1:2]).split("/")
     elif session.path[-1].name != "cib":
         return False
-    return bool(words) and words[0] not in _LEAVING_THE_CIB
+    return bool(words) and words[0] not in _NON_SWITCHING_COMMANDS
 
 
 class _Echo:

@@ -15,7 +15,7 @@ from crmd.serving.read_only import only_reads
 from ipc import exit_codes
 from manage.backend import Backend, BackendError, own_name
 from manage.comparison import configuration_differences
-from manage.configuration.plan import announced, steps_of
+from manage.configuration.plan import format_step, steps_of
 
 CONTEXT = 1
 """The number of context lines in the diff."""
@@ -100,6 +100,6 @@ class DryRunBackend(Backend):
 def effects(before: bytes, after: bytes) -> list[str]:
     """Describe the actions that a change adds to or removes from the cluster's plan."""
     plan, known = steps_of(after), steps_of(before)
-    found = [announced(step) for step in plan if step not in known]
+    found = [format_step(step) for step in plan if step not in known]
     found += [f"no longer: {step.text}" for step in known if step not in plan]
     return found or ["the cluster would take no action"]

@@ -13,24 +13,24 @@ from contextlib import contextmanager
 from hashlib import sha256
 from pathlib import Path
 
-from crmsh.caller.preferences import EDIT_PREFIX, place_of_edits
+from crmsh.caller.preferences import EDIT_PREFIX, edit_directory
 from crmsh.levels.internal_errors import cache_directory
 from ipc.modes import make_directory, private
 from manage.ground.failure import Failure
 from manage.ground.text_files import is_xml
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 from manage.ground.working_directory import WorkingDirectory, abandoned
 from manage.report.masking import Masking
 
 _TEXT, _DIGEST = "crm-edit.crm", "before"
 
 
-def _usable_place() -> str | None:
+def _private_directory() -> str | None:
     """Return the user's cache directory, or None to use the system's temporary directory.
 
     The cache is unsafe if it belongs to another user, as can happen with sudo.
     """
-    place = place_of_edits()
+    place = edit_directory()
     try:
         make_directory(place, 0o700)
         owners = {os.stat(each).st_uid for each in (place, os.path.dirname(place))}
@@ -45,7 +45,7 @@ def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
 
     `secrets` are additional name patterns to mask if an interrupted edit is saved.
     """
-    with WorkingDirectory(_usable_place(), EDIT_PREFIX) as directory:
+    with WorkingDirectory(_private_directory(), EDIT_PREFIX) as directory:
         path = directory / _TEXT
         with open(path, "w", encoding="utf-8", errors="surrogateescape", opener=private) as file:
             file.write(text)
@@ -58,9 +58,9 @@ def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
             raise
 
 
-def interrupted(secrets: tuple[str, ...]) -> Iterator[str]:
+def recover_interrupted_edits(secrets: tuple[str, ...]) -> Iterator[str]:
     """Clean up after shells that were killed during an edit, and yield a message for each recovered text."""
-    return filter(None, (_rescued(directory, secrets) for directory in abandoned(place_of_edits(), EDIT_PREFIX)))
+    return filter(None, (_rescued(directory, secrets) for directory in abandoned(edit_directory(), EDIT_PREFIX)))
 
 
 def _rescued(directory: Path, secrets: tuple[str, ...]) -> str:
@@ -71,20 +71,20 @@ def _rescued(directory: Path, secrets: tuple[str, ...]) -> str:
             return ""
     except OSError:
         return ""
-    return f"an edit was interrupted; {keep(data.decode(errors='surrogateescape'), secrets)}"
+    return f"an edit was interrupted; {save_masked(data.decode(errors='surrogateescape'), secrets)}"
 
 
 def _digest(data: bytes) -> str:
     return sha256(data).hexdigest()
 
 
-def keep(text: str, secrets: tuple[str, ...]) -> str:
+def save_masked(text: str, secrets: tuple[str, ...]) -> str:
     """Save an edited text with its secrets masked, and return a message that gives its path."""
     masking, data = Masking(secrets), text.encode(errors="surrogateescape")
     masked = masking.document(data) if is_xml(data) else masking.text(text).encode(errors="surrogateescape")
     try:
         path = cache_directory() / "edited.crm"
-        write_whole(path, masked, 0o600)
+        write_atomically(path, masked, 0o600)
     except (Failure, OSError) as error:
         return f"the text could not be saved: {error}"
     hidden = "; passwords are masked in the file, and loading it leaves them unchanged" if masked != data else ""

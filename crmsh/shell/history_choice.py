@@ -12,7 +12,7 @@ from ipc.digits import is_number
 from manage.history.source import open_source
 from manage.history.times import parse_time
 from manage.history.view import HistoryBrowser
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 
 def source(session: ShellSession, arguments: list[str]) -> None:
@@ -28,7 +28,7 @@ def source(session: ShellSession, arguments: list[str]) -> None:
 
 def limit(session: ShellSession, arguments: list[str]) -> None:
     """Set the time range. Without arguments, restore the default."""
-    history, now, zone = history_of(session), int(time.time()), zone_here()
+    history, now, zone = history_of(session), int(time.time()), process_zone()
     try:
         ends = [parse_time(word, now, zone) if word else None for word in arguments]
     except ValueFormatError as error:

@@ -10,7 +10,7 @@ from crmsh.tools.crm_mon import status_text
 from manage.comparison import configuration_text, differences, word_differences
 from manage.configuration.dot import dot_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.history.decision import ReplayedDecision, read_input
+from manage.history.decision import SchedulerReplay, read_input
 from manage.history.source import LIVE
 
 
@@ -37,16 +37,16 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 def diff(session: ShellSession, arguments: list[str]) -> None:
     """Compare the inputs of two transitions line by line."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
-    _tell(session, "\n".join(differences(old, new, (arguments[0], arguments[1]))))
+    _print_difference(session, "\n".join(differences(old, new, (arguments[0], arguments[1]))))
 
 
 def wdiff(session: ShellSession, arguments: list[str]) -> None:
     """Compare the inputs of two transitions word by word."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
-    _tell(session, word_differences(old, new))
+    _print_difference(session, word_differences(old, new))
 
 
-def _tell(session: ShellSession, text: str) -> None:
+def _print_difference(session: ShellSession, text: str) -> None:
     session.out(text)
     if not text:
         session.info("there is no difference")
@@ -57,7 +57,7 @@ def graph(session: ShellSession, arguments: list[str]) -> None:
     kept = history_of(session).find_input(arguments[0] if arguments else "")
     words = [word for word in arguments[1:] if word not in ("dot", "actions")]
     if "actions" in arguments:
-        text = ReplayedDecision(kept).graph()
+        text = SchedulerReplay(kept).graph()
     else:
         text = dot_of(WorkingCopy.from_bytes(read_input(kept)))
     if words:

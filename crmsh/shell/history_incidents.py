@@ -22,15 +22,15 @@ from manage.ground.packing import read_file
 from manage.history import incidents as account
 from manage.history.source import HistorySource
 from manage.history.times import parse_time, show_time
-from manage.status.served import read_served
-from pengine.local_zone import zone_here
+from manage.status.served import read_status_with_services
+from pengine.local_zone import process_zone
 
-USUAL_S = 30 * 86400
+DEFAULT_PERIOD_S = 30 * 86400
 CAUSES_MAX = 3
 """The maximum number of causes listed per service in text output."""
 
 
-class _Asked(msgspec.Struct, frozen=True):
+class _IncidentQuery(msgspec.Struct, frozen=True):
     told: account.Incidents
     form: str
     """`--json`, `--csv`, or empty."""
@@ -41,11 +41,13 @@ class _Asked(msgspec.Struct, frozen=True):
 
 def incidents(session: ShellSession, arguments: list[str]) -> None:
     """Print the incidents as text, JSON or CSV."""
-    asked = _ask(session, arguments)
+    asked = _run_query(session, arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in told.incidents if asked.is_all or not meant.isdisjoint(each.services)]
     if asked.form == "--json":
-        stories = [{**msgspec.structs.asdict(each), "text": account.story(each, told.until)} for each in found]
+        stories = [
+            {**msgspec.structs.asdict(each), "text": account.describe_incident(each, told.until)} for each in found
+        ]
         _json(session, told, incidents=stories)
     elif asked.form == "--csv":
         rows = [
@@ -57,14 +59,14 @@ def incidents(session: ShellSession, arguments: list[str]) -> None:
         _csv(session, ("began", "ended", "cause", "planned", "service", "away_at_least_s", "away_at_most_s"), rows)
     else:
         for each in found:
-            session.out(f"{_time(each.began)}  {account.story(each, told.until)}")
+            session.out(f"{_time(each.began)}  {account.describe_incident(each, told.until)}")
         if not found:
             session.info(f"no incidents from {_time(told.since)} to {_time(told.until)}")
 
 
 def availability(session: ShellSession, arguments: list[str]) -> None:
     """Print each service's number of outages, downtime and outage causes."""
-    asked = _ask(session, arguments)
+    asked = _run_query(session, arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in account.availability(told, asked.services) if asked.is_all or each.service in meant]
     if asked.form == "--json":
@@ -82,7 +84,7 @@ def _table(found: list[account.Availability]) -> Iterable[str]:
     rows = [("Service", "Outages", "Downtime", "Available")]
     for each in found:
         count = f"{each.outages}{f' ({each.planned} planned)' if each.planned else ''}"
-        away = account.bounds_in_words(each.away_at_least_s * 1000, each.away_at_most_s * 1000)
+        away = account.format_bounds(each.away_at_least_s * 1000, each.away_at_most_s * 1000)
         percent = f"{each.percent_at_least:.4f} to {each.percent_at_most:.4f} %" if each.outages else "100 %"
         rows.append((each.service, count, away, percent))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
@@ -97,16 +99,16 @@ def _causes(one: account.Availability) -> list[str]:
     return [f"{cause}{f', {times} times' if times > 1 else ''}" for cause, times in one.causes.items()]
 
 
-def _ask(session: ShellSession, arguments: list[str]) -> _Asked:
+def _run_query(session: ShellSession, arguments: list[str]) -> _IncidentQuery:
     history, now = history_of(session), time.time()
     source, form, names = history.source, "", []
-    since = history.since if history.since is not None else now - USUAL_S if source.live else 0
+    since = history.since if history.since is not None else now - DEFAULT_PERIOD_S if source.live else 0
     words = iter(arguments)
     for word in words:
         option, _, value = word.partition("=")
         if option == "--since":
             try:
-                since = parse_time(value or next(words, ""), int(now), zone_here())
+                since = parse_time(value or next(words, ""), int(now), process_zone())
             except ValueFormatError as error:
                 raise CommandError(f"--since: {error}") from None
         elif word in ("--json", "--csv"):
@@ -123,11 +125,11 @@ def _ask(session: ShellSession, arguments: list[str]) -> _Asked:
         session.warning(f"incidents recorded only on {node} are missing: {why}")
     services = _services(session, source)
     if not names:
-        return _Asked(told, form, list(dict.fromkeys(services.values())), is_all=True)
+        return _IncidentQuery(told, form, list(dict.fromkeys(services.values())), is_all=True)
     services = {name: name for each in told.incidents for name in each.services} | services
     if unknown := [name for name in names if name not in services]:
         raise CommandError(f"there is no service '{unknown[0]}'{did_you_mean(unknown[0], list(services))}")
-    return _Asked(told, form, [services[name] for name in names], is_all=False)
+    return _IncidentQuery(told, form, [services[name] for name in names], is_all=False)
 
 
 def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
@@ -136,7 +138,7 @@ def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
     for read in (session.backend.read if source.live else None, lambda: read_file(str(kept))):
         with suppress(Failure, CibError):
             if read is not None:
-                found = read_served(read()).services
+                found = read_status_with_services(read()).services
                 return {name: s.name for s in found for name in (*s.resources, *(part.name for part in s.parts))}
     return {}
 
@@ -156,8 +158,8 @@ def _csv(session: ShellSession, head: Sequence[str], rows: Iterable[Sequence[obj
 
 
 def _time(at_ms: int) -> str:
-    return show_time(at_ms // 1000, zone_here())
+    return show_time(at_ms // 1000, process_zone())
 
 
 def _iso(at_ms: int) -> str:
-    return datetime.fromtimestamp(at_ms / 1000, zone_here()).isoformat(timespec="seconds") if at_ms else ""
+    return datetime.fromtimestamp(at_ms / 1000, process_zone()).isoformat(timespec="seconds") if at_ms else ""

@@ -45,7 +45,7 @@ def saved_names() -> list[str]:
     return sorted(path.parent.name for path in _directory().glob(f"*/{_CHOICES}"))
 
 
-def _place(name: str, *, exists: bool = True) -> Path:
+def _session_directory(name: str, *, exists: bool = True) -> Path:
     """Return the directory of a saved session.
 
     Raise Failure if the name is invalid or a required session is missing.
@@ -59,7 +59,7 @@ def _place(name: str, *, exists: bool = True) -> Path:
 
 def save(name: str, history: HistoryBrowser, backend: Backend) -> None:
     """Save a history session, replacing any session of the same name. Raise Failure on error."""
-    place = _place(name, exists=False)
+    place = _session_directory(name, exists=False)
     since, until = history.frame
     source = history.source.name
     try:
@@ -84,7 +84,7 @@ def save(name: str, history: HistoryBrowser, backend: Backend) -> None:
 
 def load(name: str) -> HistoryBrowser:
     """Load a saved history session. Raise Failure on error."""
-    place = _place(name) / _CHOICES
+    place = _session_directory(name) / _CHOICES
     try:
         choices = json.loads(place.read_text(encoding="utf-8"))
         return HistoryBrowser(
@@ -97,4 +97,4 @@ def load(name: str) -> HistoryBrowser:
 
 def delete(name: str) -> None:
     """Delete a saved history session. Raise Failure if it does not exist."""
-    shutil.rmtree(_place(name), ignore_errors=True)
+    shutil.rmtree(_session_directory(name), ignore_errors=True)

@@ -11,14 +11,14 @@ from crmsh.shell.history_saved import history_of
 from ipc.digits import is_number
 from manage.backend import BackendError
 from manage.ground.failure import Failure
-from manage.history.decision import ReplayedDecision
+from manage.history.decision import SchedulerReplay
 from manage.history.events import tags_of
-from manage.history.kept_inputs import KeptInput
+from manage.history.kept_inputs import SavedInput
 from manage.history.log_entry import LogEntry
 from manage.history.times import show_time
 from manage.history.transitions import PastTransition
 from manage.history.view import AFTER_S, HistoryBrowser
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 PLANS_SHOWN = 8
 """The number of actions shown in a transition's one-line summary."""
@@ -33,7 +33,7 @@ def peinputs(session: ShellSession, arguments: list[str]) -> None:
     if not verbose:
         session.out("\n".join(str(kept.path) for kept in chosen))
     else:
-        zone = zone_here()
+        zone = process_zone()
         for each in history.transitions(chosen):
             session.out(f"{show_time(each.kept.at, zone)}  {each.kept.node}  {each.kept.path}  {each.label}")
     if not chosen:
@@ -60,13 +60,13 @@ def transitions(session: ShellSession, arguments: list[str]) -> None:
 def _line(each: PastTransition, several_nodes: bool) -> str:
     name = f"{each.kept.node}:{each.kept.number}" if several_nodes else str(each.kept.number)
     try:
-        plans = ReplayedDecision(each.kept).words()
+        plans = SchedulerReplay(each.kept).planned_actions()
     except Failure as error:
         plans = [f"unreadable: {error.text}"]
     if len(plans) > PLANS_SHOWN + 1:
         plans[PLANS_SHOWN:] = [f"and {len(plans) - PLANS_SHOWN} more"]
     words = ", ".join(plans) or "nothing but monitors and clean-up"
-    return f"{name:>5}  {show_time(each.kept.at, zone_here())}  {each.label}: {each.told(words)}"
+    return f"{name:>5}  {show_time(each.kept.at, process_zone())}  {each.label}: {each.describe(words)}"
 
 
 def transition(session: ShellSession, arguments: list[str]) -> None:
@@ -78,9 +78,9 @@ def transition(session: ShellSession, arguments: list[str]) -> None:
     history = history_of(session)
     kept = history.find_input(words[0] if words else "")
     each = history.transitions([kept])[0]
-    decision = ReplayedDecision(kept)
-    session.out(f"Transition {kept.number} of {kept.node}, {show_time(kept.at, zone_here())}: {each.label}")
-    session.out("\n".join(f"  {line}" for line in decision.words()) or "  nothing but monitors and clean-up")
+    decision = SchedulerReplay(kept)
+    session.out(f"Transition {kept.number} of {kept.node}, {show_time(kept.at, process_zone())}: {each.label}")
+    session.out("\n".join(f"  {line}" for line in decision.planned_actions()) or "  nothing but monitors and clean-up")
     for failure in each.run.orders.failures if each.run is not None else ():
         session.out(failure)
     text = decision.text(details="v" in arguments, scores="scores" in arguments)
@@ -91,14 +91,14 @@ def _part(session: ShellSession, part: str, arguments: list[str]) -> None:
     history = history_of(session)
     kept = history.find_input(arguments[0] if arguments else "")
     if part == "showdot":
-        session.out(ReplayedDecision(kept).graph())
+        session.out(SchedulerReplay(kept).graph())
     elif part == "tags":
         session.out(" ".join(tags_of(_entries_of(history, kept))))
     else:
         show_entries(session, lambda entry: in_detail(history, entry), _entries_of(history, kept))
 
 
-def _entries_of(history: HistoryBrowser, kept: KeptInput) -> Iterable[LogEntry]:
+def _entries_of(history: HistoryBrowser, kept: SavedInput) -> Iterable[LogEntry]:
     """Return the log entries of all nodes from a scheduler run until the end of its transition."""
     run = history.transitions([kept])[0].run
     following = [other.at for other in history.inputs(all_times=True) if other.at > kept.at]
@@ -120,5 +120,5 @@ def latest(session: ShellSession, arguments: list[str]) -> None:
 def explain(session: ShellSession, arguments: list[str]) -> None:
     """Explain a resource's placement in a past transition."""
     kept = history_of(session).find_input(arguments[0])
-    decision = ReplayedDecision(kept, complete=True)
+    decision = SchedulerReplay(kept, complete=True)
     session.out("\n".join(decision.explain(arguments[1], arguments[2] if len(arguments) > 2 else "")))

@@ -21,7 +21,7 @@ from prompt_toolkit.styles import Style
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import Quit, ShellSession
 from crmsh.shell.completion import complete_line
-from crmsh.shell.typed_line import LINES_MAX, Span, remark, spans, typed_lines
+from crmsh.shell.typed_line import LINES_MAX, Span, hint_for, spans, typed_lines
 from ipc.modes import make_directory
 from manage.agents.metadata import AgentMetadata, read_metadata
 from manage.language.script import logical_lines
@@ -58,7 +58,7 @@ class ShellCompleter(Completer):
         _, text = list(typed_lines(document.text_before_cursor))[-1]
         words = split_words(text, partial=True)
         start = 0 if not words or text[-1:].isspace() else words[-1].start - len(text)
-        self._session.renew(OLD_S)
+        self._session.expire_copy(OLD_S)
         try:
             found = complete_line(self._session, text)
         except Exception:  # a completion error must not disturb the typed line
@@ -103,7 +103,7 @@ def _styled_lines(text: str, parts: list[Span]) -> Iterator[StyleAndTextTuples]:
         begin = end + 1
 
 
-class AgentsAsked:
+class BackgroundMetadataCache:
     """A cache that loads agent metadata in background threads, so that a slow agent does not block typing."""
 
     def __init__(self, ready: Callable[[], None]) -> None:
@@ -124,7 +124,7 @@ class AgentsAsked:
         self._ready()
 
 
-class DiscreetHistory(FileHistory):
+class SecretFilteringHistory(FileHistory):
     """A command history that never writes lines containing secrets to disk."""
 
     def store_string(self, string: str) -> None:
@@ -148,7 +148,7 @@ def _history() -> History:
         path.touch(mode=0o600, exist_ok=True)
     except OSError:
         return InMemoryHistory()
-    return DiscreetHistory(str(path))
+    return SecretFilteringHistory(str(path))
 
 
 class Toolbar:
@@ -156,7 +156,7 @@ class Toolbar:
 
     def __init__(self, session: ShellSession, prompt: PromptSession[str]) -> None:
         self._session, self._prompt = session, prompt
-        self._ask = AgentsAsked(prompt.app.invalidate)
+        self._ask = BackgroundMetadataCache(prompt.app.invalidate)
 
     def __call__(self) -> AnyFormattedText:
         """Return the toolbar text, or None to hide the toolbar."""
@@ -166,7 +166,7 @@ class Toolbar:
             return f"{len(lines)} lines: Enter runs them, Ctrl-C discards them"
         before = [line for begin, line in lines if begin <= document.cursor_position]
         try:
-            said = remark(self._session, before[-1], self._ask)
+            said = hint_for(self._session, before[-1], self._ask)
         except Exception:  # a hint error must not disturb the typed line
             return None
         if not said.text:
@@ -252,7 +252,7 @@ def _run_plain(session: ShellSession) -> int:
 def _loop(session: ShellSession, read: Callable[[], str]) -> int:
     while True:
         try:
-            if not _turn(session, read):
+            if not _read_and_run(session, read):
                 leave_all(session)
                 return 0
         except KeyboardInterrupt:
@@ -261,7 +261,7 @@ def _loop(session: ShellSession, read: Callable[[], str]) -> int:
         sys.stderr.flush()
 
 
-def _turn(session: ShellSession, read: Callable[[], str]) -> bool:
+def _read_and_run(session: ShellSession, read: Callable[[], str]) -> bool:
     """Read and run one input, which may have several lines. Return False to end the session."""
     try:
         text = read()
@@ -269,7 +269,7 @@ def _turn(session: ShellSession, read: Callable[[], str]) -> bool:
         return True
     except EOFError:
         return False
-    session.renew()
+    session.expire_copy()
     try:
         for line in joined_lines(text):
             session.failed = False

@@ -41,7 +41,7 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
         found += _free_members(session, expected.keyword, texts) if is_container else source(session, "resource")
     if "MEMBER" in accepted or "MONITORED" in accepted or "OBJECT" in accepted:
         found += source(session, "resource")
-        found += _marks(expected.keyword, current.text)
+        found += _member_suffixes(expected.keyword, current.text)
     if "NODE_NAME" in accepted and expected.keyword != "node":
         found += source(session, "node")
     if "AGENT" in accepted:
@@ -67,7 +67,7 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
     return found
 
 
-def _marks(keyword: str, text: str) -> list[Completion]:
+def _member_suffixes(keyword: str, text: str) -> list[Completion]:
     """Complete the action or role after `RESOURCE:` in a constraint."""
     name, colon, _ = text.partition(":")
     if not colon:
@@ -125,15 +125,17 @@ def known_options(
     """Return the options that are valid after the given words. `ask` reads an agent's metadata."""
     block = _block(texts)
     if keyword == "bundle":
-        return [_of(setting) for setting in _of_bundle(texts)]
+        return [_option_from_setting(setting) for setting in _bundle_settings(texts)]
     if keyword == "property":
-        return [_of(option, name) for name, option in OPTION_BY_NAME.items() if not option.private]
+        return [_option_from_setting(option, name) for name, option in OPTION_BY_NAME.items() if not option.private]
     if keyword == "rsc_defaults":
-        return [_of(setting) for setting in RESOURCE_META]
+        return [_option_from_setting(setting) for setting in RESOURCE_META]
     if keyword == "op_defaults" or block == "op":
-        return [_of(setting) for setting in OPERATION_ATTRIBUTES]
+        return [_option_from_setting(setting) for setting in OPERATION_ATTRIBUTES]
     if keyword in ("primitive", "rsc_template", "group", "clone") and block == "meta":
-        return [_of(setting) for setting in (*(CLONE_META if keyword == "clone" else ()), *RESOURCE_META)]
+        return [
+            _option_from_setting(setting) for setting in (*(CLONE_META if keyword == "clone" else ()), *RESOURCE_META)
+        ]
     if keyword in ("primitive", "rsc_template") and block in ("", "params"):
         return _parameters(session, texts, ask)
     if keyword == "order":
@@ -143,12 +145,12 @@ def known_options(
     return []
 
 
-def _of_bundle(texts: list[str]) -> tuple[Setting, ...]:
+def _bundle_settings(texts: list[str]) -> tuple[Setting, ...]:
     parts = {**BUNDLE_OPTIONS, "meta": RESOURCE_META}
     return next((parts[text.lower()] for text in reversed(texts[2:]) if text.lower() in parts), ())
 
 
-def _of(setting: Setting, name: str = "") -> KnownOption:
+def _option_from_setting(setting: Setting, name: str = "") -> KnownOption:
     values = setting.words or _values_of_kind(setting.kind)
     return KnownOption(name or setting.name, setting.short, setting.default, values=values)
 

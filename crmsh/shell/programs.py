@@ -9,10 +9,10 @@ import subprocess
 import sys
 from contextlib import suppress
 
-from crmsh.shell.tidy_end import end_held_back
+from crmsh.shell.tidy_end import deferred_exit
 from ipc import exit_codes
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 EDITOR_END_S = 1.0
 """How long to wait for the editor to exit when the shell is terminated."""
@@ -25,7 +25,7 @@ def edit_file(path: str, preferred: str) -> None:
     program = preferred or os.environ.get("EDITOR") or os.environ.get("VISUAL") or "vi"
     editor: subprocess.Popen[bytes] | None = None
     try:
-        with end_held_back():
+        with deferred_exit():
             editor = subprocess.Popen([*shlex.split(program), path])
         editor.wait()
     except (OSError, ValueError) as error:
@@ -65,7 +65,7 @@ def draw(graph: str, name: str, form: str = "") -> None:
     """
     form = form or os.path.splitext(name)[1].removeprefix(".").lower() or TEXT
     if form in (TEXT, "gv"):
-        write_whole(name, graph.encode())
+        write_atomically(name, graph.encode())
         return
     try:
         done = subprocess.run(["dot", f"-T{form}"], input=graph.encode(), capture_output=True, check=False)
@@ -78,4 +78,4 @@ def draw(graph: str, name: str, form: str = "") -> None:
     if done.returncode:
         said = done.stderr.decode(errors="replace").strip().splitlines()
         raise Failure(exit_codes.ERROR, f"Graphviz could not draw {name}", tuple(said))
-    write_whole(name, done.stdout)
+    write_atomically(name, done.stdout)

@@ -14,7 +14,7 @@ from ipc.decoding import from_json
 from manage.ground.options import REQUIRED, Option, UsageError, help_text, parse
 from manage.history.times import parse_time
 from manage.report.request import ReportRequest
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 DEFAULT_FRAME_S = 12 * 3600
 OPTIONS = (
@@ -48,12 +48,12 @@ def read_request(arguments: list[str]) -> ReportRequest:
     """Parse the arguments of `crm report`. Raise UsageError if they are invalid."""
     given = parse(OPTIONS, arguments)
     words, patterns = list(given.words), given.all("pattern")
-    if given.has("sanitize") and len(words) == 2 and words[0] == _behind("-s", arguments):
+    if given.has("sanitize") and len(words) == 2 and words[0] == _argument_after("-s", arguments):
         # crmsh's -s takes no value, but some callers pass a pattern after it.
         patterns.append(words.pop(0))
     if len(words) > 1:
         raise UsageError(f"one destination is expected, not {' '.join(words)}")
-    now, zone = int(time.time()), zone_here()
+    now, zone = int(time.time()), process_zone()
     try:
         until = parse_time(given.get("to"), now, zone) if given.has("to") else now
         since = parse_time(given.get("from"), now, zone) if given.has("from") else until - DEFAULT_FRAME_S
@@ -111,7 +111,7 @@ def read_collection(collector: str, words: list[str]) -> ReportRequest:
     )  # fmt: skip
 
 
-def _behind(option: str, arguments: list[str]) -> str:
+def _argument_after(option: str, arguments: list[str]) -> str:
     place = arguments.index(option) + 1 if option in arguments else len(arguments)
     return arguments[place] if place < len(arguments) else ""
 

@@ -16,7 +16,7 @@ from typing import BinaryIO, Literal
 from cib.configuration import remote_nodes
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
-from crmsh.tools.report_node_part import NodePart
+from crmsh.tools.report_node_part import NodeCollector
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.version import VERSION
@@ -24,18 +24,18 @@ from manage.actions.other_nodes import known_nodes
 from manage.backend import Backend, BackendError
 from manage.ground.failure import Failure
 from manage.ground.options import UsageError
-from manage.ground.working_directory import WorkingDirectory, clear_up
+from manage.ground.working_directory import WorkingDirectory, remove_abandoned
 from manage.history.log_files import entries_between, merged
 from manage.history.source import open_source
 from manage.history.times import show_time
-from manage.report.findings import Findings
+from manage.report.findings import LogAnalysis
 from manage.report.for_crmsh import DESCRIPTION, adapt
-from manage.report.other_nodes import PROBLEMS, fetch, told_about
+from manage.report.other_nodes import PROBLEMS, fetch, report_progress
 from manage.report.request import ReportRequest
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 ANALYSIS = "analysis.txt"
-Tell = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
 def report(session: ShellSession, arguments: list[str]) -> None:
@@ -53,7 +53,7 @@ def report(session: ShellSession, arguments: list[str]) -> None:
     if request.stream:
         _stream(session.backend, request, sys.stdout.buffer)
         return
-    made, problems = make_report(session.backend, request, session.info if request.verbose else _say_nothing)
+    made, problems = make_report(session.backend, request, session.info if request.verbose else _ignore_progress)
     for problem in problems:
         session.warning(problem)
     if request.for_crmsh and not request.analysis:
@@ -62,11 +62,13 @@ def report(session: ShellSession, arguments: list[str]) -> None:
     session.info(f"run 'crm history source {made}' to examine the report; its file {ANALYSIS} summarises the findings")
 
 
-def _say_nothing(_: str) -> None:
+def _ignore_progress(_: str) -> None:
     """Discard a progress message."""
 
 
-def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_nothing) -> tuple[Path, list[str]]:
+def make_report(
+    backend: Backend, request: ReportRequest, tell: ProgressCallback = _ignore_progress
+) -> tuple[Path, list[str]]:
     """Create a report, and return its path and a list of missing items.
 
     `tell` receives progress messages. Raise Failure on error.
@@ -79,7 +81,7 @@ def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_noth
     here = os.uname().nodename
     try:
         above = target.absolute().parent
-        clear_up(above, ".crm-report-")
+        remove_abandoned(above, ".crm-report-")
         with WorkingDirectory(above, ".crm-report-") as place:
             top = place / target.name.removesuffix(PACKED)
             top.mkdir(mode=0o700)
@@ -87,7 +89,7 @@ def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_noth
             problems = []
             tell(f"collecting data from {', '.join(wanted)}")
             if here in wanted:
-                with told_about(top / here, tell):
+                with report_progress(top / here, tell):
                     problems = [f"{here}: {problem}" for problem in _own_part(top, here, request, backend)]
             problems += fetch([name for name in wanted if name != here], top, request, tell)
             (top / ANALYSIS).write_text("\n".join(_analysis(top, request, problems)) + "\n", encoding="utf-8")
@@ -107,7 +109,7 @@ def _adapt(top: Path, nodes: list[str]) -> None:
 
 
 def _own_part(top: Path, name: str, request: ReportRequest, backend: Backend) -> list[str]:
-    part = NodePart(top / name, request, backend, NodeDirectories.from_environment())
+    part = NodeCollector(top / name, request, backend, NodeDirectories.from_environment())
     part.collect()
     return part.problems
 
@@ -129,7 +131,7 @@ def _nodes(backend: Backend, request: ReportRequest, here: str) -> list[str]:
 
 def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[str]:
     """Return the lines of the report's summary, analysis.txt."""
-    zone = zone_here()
+    zone = process_zone()
     frame = f"{show_time(request.since, zone)} to {show_time(request.until, zone)}"
     lines = [f"Cluster report from {frame}", f"Created on {os.uname().nodename}", ""]
     if problems:
@@ -140,7 +142,7 @@ def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[st
         nodes = open_source(str(top)).nodes
     except Failure:
         return [*lines, "There are no logs."]
-    findings = Findings(zone, request.looked_for)
+    findings = LogAnalysis(zone, request.looked_for)
     since, until = request.since, request.until
     findings.read(merged(entries_between(n.log, n.name, since, until, n.zone) for n in nodes if n.log is not None))
     return [*lines, *findings.lines(), *_differing(top, [node.name for node in nodes])]
@@ -180,7 +182,7 @@ def _pack(top: Path, target: Path, mode: Literal["w:bz2", "w:gz"]) -> None:
 def _stream(backend: Backend, request: ReportRequest, out: BinaryIO) -> list[str]:
     """Write this node's data as a tar stream for the collecting node, and return the missing items."""
     here = os.uname().nodename
-    clear_up(None, "crm-report-")
+    remove_abandoned(None, "crm-report-")
     with WorkingDirectory(None, "crm-report-") as place:
         problems = _own_part(place, here, request, backend)
         (place / here / PROBLEMS).write_text("".join(f"{each}\n" for each in problems), encoding="utf-8")

@@ -10,7 +10,7 @@ from pathlib import Path
 from crmsh.caller.preferences import directory
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.objects import ConfigurationObject
-from manage.wizards.definition import UnknownWizard, Wizard, load, slots
+from manage.wizards.definition import UnknownWizard, Wizard, all_parameters, load
 from manage.wizards.filling import WizardError, fill
 from manage.wizards.placing import objects_of
 
@@ -33,7 +33,7 @@ def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
 
     The `id` parameter defaults to the wizard's name. Raise WizardError for an unknown parameter.
     """
-    known = {slot.name for wizard in wizards for slot in slots(wizard)}
+    known = {slot.name for wizard in wizards for slot in all_parameters(wizard)}
     if problems := [
         f"{name}: {' and '.join(w.name for w in wizards)} has no such parameter" for name in given if name not in known
     ]:
@@ -41,7 +41,7 @@ def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
     lines = ["# Parameters without a value are ignored. Run 'crm template apply' to apply this configuration."]
     for wizard in wizards:
         lines += ["", f"[{wizard.name}]"]
-        for slot in slots(wizard):
+        for slot in all_parameters(wizard):
             required = " (required)" if slot.required and slot.part is None else ""
             example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
             value = given.get(slot.name, wizard.name if slot.name == "id" else "")

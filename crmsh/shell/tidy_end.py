@@ -18,7 +18,7 @@ _asked = 0
 """The signal that arrived while exit was deferred, or 0."""
 
 
-def _end(number: int, _: FrameType | None) -> None:
+def _handle_signal(number: int, _: FrameType | None) -> None:
     global _asked
     if _held:
         _asked = number
@@ -30,12 +30,12 @@ def _end(number: int, _: FrameType | None) -> None:
 
 
 @contextmanager
-def tidy_end() -> Iterator[None]:
+def exit_on_signal() -> Iterator[None]:
     """Make SIGHUP and SIGTERM raise SystemExit, unless they are ignored (nohup). Use only in the main thread."""
     before = {each: signal.getsignal(each) for each in _SIGNALS}
     taken = [each for each in _SIGNALS if before[each] is signal.SIG_DFL]
     for each in taken:
-        signal.signal(each, _end)
+        signal.signal(each, _handle_signal)
     try:
         yield
     finally:
@@ -44,7 +44,7 @@ def tidy_end() -> Iterator[None]:
 
 
 @contextmanager
-def end_held_back() -> Iterator[None]:
+def deferred_exit() -> Iterator[None]:
     """Defer a signal-triggered exit until the block ends, so that a child being started is not orphaned."""
     global _held, _asked
     _held = True
@@ -53,4 +53,4 @@ def end_held_back() -> Iterator[None]:
     finally:
         _held, number, _asked = False, _asked, 0
         if number:
-            _end(number, None)
+            _handle_signal(number, None)

@@ -13,8 +13,8 @@ from crmsh.shell.object_completion import AskAgent, known_options
 from manage.configuration.sections import RESOURCES
 from manage.ground.errors import LanguageError, did_you_mean
 from manage.ground.failure import Failure
-from manage.language.doubts import doubts
-from manage.language.keywords import OBJECT_WORDS, OTHER_WORDS, USAGES
+from manage.language.doubts import warnings_for_object
+from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES
 from manage.language.parse import parse_words
 from manage.language.words import UnbalancedQuote, Word, split_words
 
@@ -28,7 +28,7 @@ _NAMED = {"resource": (*RESOURCES, "tag"), "primitive": ("primitive",), "group":
 _CONTINUED = re.compile(r"\\\n")
 
 
-class Remark(Struct, frozen=True):
+class Hint(Struct, frozen=True):
     """A hint or an error about the typed line. `start` is the offset of the invalid word, or -1 for a hint."""
 
     text: str = ""
@@ -65,7 +65,7 @@ def spans(session: ShellSession, text: str) -> list[Span]:
             words = split_words(line, partial=True)
         except UnbalancedQuote:
             continue
-        mistake = remark(session, line).start if len(lines) <= LINES_MAX else -1
+        mistake = hint_for(session, line).start if len(lines) <= LINES_MAX else -1
         place = find(session.path[-1], [word.text for word in words[:4]])
         for number, word in enumerate(words):
             style = "error" if word.start == mistake else _style_of(word.text, number, place)
@@ -85,7 +85,7 @@ def _style_of(text: str, number: int, place: FoundCommand) -> str:
     return "score" if text.endswith(":") else ""
 
 
-def remark(session: ShellSession, line: str, ask: AskAgent | None = None) -> Remark:
+def hint_for(session: ShellSession, line: str, ask: AskAgent | None = None) -> Hint:
     """Return the first error in a line, ignoring the word being typed, or else a hint for that word.
 
     `ask` reads an agent's metadata and may return None while it is loading.
@@ -93,58 +93,58 @@ def remark(session: ShellSession, line: str, ask: AskAgent | None = None) -> Rem
     try:
         words = split_words(line, partial=True)
     except UnbalancedQuote:
-        return Remark()
+        return Hint()
     current = words[-1] if words and not line[-1:].isspace() else None
     whole = words[:-1] if current is not None else words
     if not whole or line.lstrip().startswith("#"):
-        return Remark()
+        return Hint()
     found = find(session.path[-1], [word.text for word in whole])
     try:
         if found.keyword:
-            return _of_object(session, line, found.object_words(whole), current, ask)
+            return _object_hint(session, line, found.object_words(whole), current, ask)
         if found.unknown:
             return _unknown(found.level, whole[found.place])
         if found.command is not None:
-            return _of_command(session, found, whole)
+            return _command_hint(session, found, whole)
     except Failure:
         pass  # no hint is possible without the configuration
-    return Remark()
+    return Hint()
 
 
-def _unknown(level: Level, word: Word) -> Remark:
+def _unknown(level: Level, word: Word) -> Hint:
     known = [*level.below, *level.commands]
     if level.is_object is not None:
         known += OBJECT_WORDS
-    return Remark(f"'{word.text}' is not a command at this level{did_you_mean(word.text, known)}", word.start)
+    return Hint(f"'{word.text}' is not a command at this level{did_you_mean(word.text, known)}", word.start)
 
 
-def _of_command(session: ShellSession, found: FoundCommand, words: list[Word]) -> Remark:
+def _command_hint(session: ShellSession, found: FoundCommand, words: list[Word]) -> Hint:
     command = found.command
     assert command is not None
     given = words[found.place + 1 :]
     if command.maximum is not None and len(given) > command.maximum + 1:  # allow one trailing option, such as -y
-        return Remark(f"too many arguments: usage: {command.usage}", given[command.maximum].start)
+        return Hint(f"too many arguments: usage: {command.usage}", given[command.maximum].start)
     kinds = _NAMED.get(command.arguments[0]) if command.arguments else None
     if given and kinds and given[0].text[:1] not in "-@":
         names = session.copy.names(*kinds)
         name = given[0].text
         if names and name not in names and name.partition(":")[0] not in names:
-            return Remark(f"there is no {command.arguments[0]} '{name}'{did_you_mean(name, names)}", given[0].start)
-    return Remark(f"{command.usage}: {command.summary}")
+            return Hint(f"there is no {command.arguments[0]} '{name}'{did_you_mean(name, names)}", given[0].start)
+    return Hint(f"{command.usage}: {command.summary}")
 
 
-def _of_object(
+def _object_hint(
     session: ShellSession, line: str, words: list[Word], current: Word | None, ask: AskAgent | None
-) -> Remark:
+) -> Hint:
     end = words[-1].end
     doubtful: list[str] = []
     try:
-        doubtful = doubts(parse_words(words, line[:end]), is_typed=True)
+        doubtful = warnings_for_object(parse_words(words, line[:end]), is_typed=True)
     except LanguageError as error:
         # An error about the whole line or its end may disappear as the user types on.
         if error.start in [word.start for word in words[1:]]:
-            return Remark(error.message, error.start)
-    return Remark(next(iter(doubtful), "") or _about_option(session, words, current, ask) or _usage(words[0].text))
+            return Hint(error.message, error.start)
+    return Hint(next(iter(doubtful), "") or _about_option(session, words, current, ask) or _usage(words[0].text))
 
 
 def _about_option(session: ShellSession, words: list[Word], current: Word | None, ask: AskAgent | None) -> str:
@@ -155,10 +155,10 @@ def _about_option(session: ShellSession, words: list[Word], current: Word | None
     if not equals:
         return ""
     head = texts[0].lower() if texts else ""
-    options = known_options(session, OTHER_WORDS.get(head, head), texts, ask)
+    options = known_options(session, KEYWORD_ALIASES.get(head, head), texts, ask)
     return next((option.sentence for option in options if option.name == name), "")
 
 
 def _usage(word: str) -> str:
-    usage, _ = USAGES.get(OTHER_WORDS.get(word.lower(), word.lower()), ("", ""))
+    usage, _ = USAGES.get(KEYWORD_ALIASES.get(word.lower(), word.lower()), ("", ""))
     return usage

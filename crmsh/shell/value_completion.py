@@ -11,7 +11,7 @@ from crmsh.shell.candidates import source
 from crmsh.shell.object_completion import KnownOption, known_options
 from host.joining.links import networks
 from host.joining.machine import interfaces
-from manage.actions.fencing_choice import choices
+from manage.actions.fencing_choice import suggest_agents
 from manage.agents.metadata import agent_types, read_metadata
 from manage.configuration.sections import RESOURCES
 
@@ -166,7 +166,7 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
 def fencing_parameter(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     """Complete the agent of `cluster fence-setup`, detected agents first, and then its parameters."""
     if not before:
-        found = {choice.agent: choice.why for choice in choices()}
+        found = {choice.agent: choice.why for choice in suggest_agents()}
         return [Completion(agent, why) for agent, why in {**found, **dict.fromkeys(agent_types("stonith"), "")}.items()]
     metadata = read_metadata("stonith", "", before[0])
     if metadata is None or "=" in text:

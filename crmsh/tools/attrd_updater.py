@@ -10,7 +10,7 @@ from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import acting_user, is_live, open_backend
-from crmsh.tools.attribute_request import pass_over_words
+from crmsh.tools.attribute_request import ignore_positional_arguments
 from crmsh.tools.live_elements import elements_at, literal, named_node
 from manage.actions.nodes import Lifetime
 from manage.ground.failure import Failure
@@ -73,7 +73,7 @@ def _answer(call: ToolCall) -> int:
         text = "this would change the running cluster, but CIB_file or CIB_shadow names a copy"
         raise Failure(UNSAFE, f"{text}: use 'crm_attribute -l reboot' to change the copy")
     with Client.connect(user=acting_user()) as client:
-        pass_over_words(call, given.words[1 if given.has("section") else 0 :], open_backend)
+        ignore_positional_arguments(call, given.words[1 if given.has("section") else 0 :], open_backend)
         if not changes:
             return _query(call, client)
         value = None if command == "delete" else given.get(command)
@@ -101,7 +101,7 @@ def _delay_ms(text: str) -> int:
         raise UsageError(f"Invalid value '{text}' for --delay, expected a time like 5s") from None
 
 
-def _this(call: ToolCall, client: Client) -> str:
+def _target_node(call: ToolCall, client: Client) -> str:
     """Return the name of the target node, by default the local node. Raise Failure if it is unknown."""
     node = call.given.get("node")
     return named_node(client, node) if node else client.state().node
@@ -120,7 +120,7 @@ def _matching(call: ToolCall, client: Client) -> list[str]:
         raise UsageError(
             f"--pattern '{call.given.get('pattern')}' is not a valid regular expression: {error}"
         ) from None
-    node = _this(call, client)
+    node = _target_node(call, client)
     known = client.attributes_in_memory(node)
     names = [name for _, name, _ in (*known.values, *known.waiting)]
     pairs = elements_at(client, f"{_states(node)}/transient_attributes/instance_attributes/nvpair", "nvpair")
@@ -133,7 +133,7 @@ def _matching(call: ToolCall, client: Client) -> list[str]:
 
 def _query(call: ToolCall, client: Client) -> int:
     name = call.given.get("name")
-    node = "" if call.given.has("all") else _this(call, client)
+    node = "" if call.given.has("all") else _target_node(call, client)
     values = _values(client, node, name)
     if node and not values and _values(client, "", name):
         values = {node: ""}  # agents treat an error as a cluster failure, and an empty value as unset
@@ -142,7 +142,7 @@ def _query(call: ToolCall, client: Client) -> int:
     for host, value in values.items():
         if call.as_xml:
             call.root.add("attribute", name=name, value=value, host=host)
-        call.say(f"{value}\n" if call.given.has("quiet") else f'name="{name}" host="{host}" value="{value}"\n')
+        call.print_text(f"{value}\n" if call.given.has("quiet") else f'name="{name}" host="{host}" value="{value}"\n')
     return 0
 
 

@@ -56,7 +56,7 @@ class AttributeRequest:
         self.delete = self.quiet = False
 
 
-def tell_value(call: ToolCall, section: str, name: str, value: str) -> None:
+def print_value(call: ToolCall, section: str, name: str, value: str) -> None:
     """Print an attribute value in the format that agents parse."""
     if call.as_xml:
         call.root.add("attribute", name=name, value=value, scope=section)
@@ -66,7 +66,7 @@ def tell_value(call: ToolCall, section: str, name: str, value: str) -> None:
         sys.stdout.write(f"scope={section} name={name} value={value}\n")
 
 
-def pass_over_words(call: ToolCall, words: list[str], backend: Callable[[], Backend]) -> None:
+def ignore_positional_arguments(call: ToolCall, words: list[str], backend: Callable[[], Backend]) -> None:
     """Ignore positional arguments, as Pacemaker does.
 
     Raise UsageError if one is a node name: `crm_standby -v on node2` would otherwise affect the local node.
@@ -76,7 +76,7 @@ def pass_over_words(call: ToolCall, words: list[str], backend: Callable[[], Back
         nodes = {name.lower() for name in read_copy(backend()).all_node_names()}
         if node := next((word for word in words if word.lower() in nodes), ""):
             raise UsageError(f"unexpected argument '{node}'; to select that node, use --node {node}")
-    call.pass_over(words)
+    call.warn_ignored(words)
 
 
 def _common(given: Parsed) -> AttributeRequest:

@@ -17,7 +17,7 @@ USUAL_INTERVAL = "5s"
 _OWN = ("daemonize", "pid-file", "interval", "output-to", "as-html", "once")
 
 
-def keep_written(given: Parsed, options: tuple[Option, ...], write: Callable[[list[str]], int]) -> int:
+def daemonize(given: Parsed, options: tuple[Option, ...], write: Callable[[list[str]], int]) -> int:
     """Fork the background process and write its PID file. `write` runs `crm_mon` with the given arguments."""
     target = given.get("as-html") or given.get("output-to")
     if target in ("", "-"):
@@ -31,7 +31,7 @@ def keep_written(given: Parsed, options: tuple[Option, ...], write: Callable[[li
     arguments = [*_repeated(given, options), "--one-shot", f"--output-to={new}"]
     process = os.fork()
     if not process:
-        _go_on(lambda: write(arguments), new, target, interval_s)
+        _write_forever(lambda: write(arguments), new, target, interval_s)
     if note is not None:
         try:
             note.write_text(f"{process:>10}\n", encoding="ascii")
@@ -67,7 +67,7 @@ def _repeated(given: Parsed, options: tuple[Option, ...]) -> list[str]:
     return [*said, *(["--output-as=html"] if given.has("as-html") else [])]
 
 
-def _go_on(write: Callable[[], int], new: str, target: str, interval_s: float) -> None:
+def _write_forever(write: Callable[[], int], new: str, target: str, interval_s: float) -> None:
     """Rewrite the status file until killed. The file is left unchanged while the cluster is unreachable."""
     try:
         os.setsid()

@@ -184,14 +184,14 @@ def _access(command: str, given: Parsed, backend: Backend) -> str:
 
 def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> str:
     backend, request = _backend(timeout_s, user), _request(command, given)
-    if command == "query" and backend.live and membership_words.is_about_words(request):
-        return _listed(_searched(backend, request), given, live=True)
+    if command == "query" and backend.live and membership_words.needs_conversion(request):
+        return _format_result(_searched(backend, request), given, live=True)
     results = backend.apply([request], force=given.has("force"))
     if command == "upgrade" and results:
         sys.stderr.write(results[0].decode())
     if command != "query" or not results:
         return ""
-    return _listed(results[0], given, live=backend.live)
+    return _format_result(results[0], given, live=backend.live)
 
 
 def _searched(backend: Backend, request: Request) -> bytes:
@@ -239,7 +239,7 @@ _PLACED = ("create", "modify", "replace", "delete")
 
 
 def _ask_node(given: Parsed, backend: Backend) -> str:
-    return _listed(query_node(backend, given.get("node"), _request("query", given)), given, live=True)
+    return _format_result(query_node(backend, given.get("node"), _request("query", given)), given, live=True)
 
 
 def _commit(given: Parsed, backend: Backend) -> str:
@@ -251,12 +251,12 @@ def _commit(given: Parsed, backend: Backend) -> str:
     if any(request.op in ("erase", "upgrade") for request in requests) and not given.has("force"):
         raise Failure(exit_codes.UNSAFE, _DANGEROUS)
     if requests:
-        told = backend.apply([_placed(request) for request in requests], force=given.has("force"))
+        told = backend.apply([_with_section(request) for request in requests], force=given.has("force"))
         sys.stderr.write(b"".join(told).decode())
     return ""
 
 
-def _placed(request: Request) -> Request:
+def _with_section(request: Request) -> Request:
     """Return the request with its section inferred from the object, unless it already has one."""
     if request.section or not request.xml or request.op not in _PLACED:
         return request
@@ -272,13 +272,13 @@ def _scope(given: Parsed) -> str:
     return name
 
 
-def _listed(found: bytes, given: Parsed, *, live: bool) -> str:
+def _format_result(found: bytes, given: Parsed, *, live: bool) -> str:
     """Format a query result. For the live CIB, membership timestamps are converted by `membership_words`."""
     answer = parse_xml(found)
     if given.has("node-path"):
         return "".join(f"{path.get('id')}\n" for path in descendants(answer) if path.tag == "xpath-query-path")
     if live:
-        membership_words.put_words(answer)
+        membership_words.convert_timestamps(answer)
     return to_text(answer)
 
 

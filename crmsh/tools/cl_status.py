@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
-from heartbeat.config.ha_cf_directives import OF_THE_RING
+from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
 from heartbeat.messages import Status
 from host.corosync.here import read_root
 from host.corosync.node_list import listed
@@ -115,9 +115,9 @@ def _answer(call: ToolCall) -> int:
         return _is_running(call)
     if subcommand == "rscstatus":
         return _resources(call)
-    if subcommand not in _ANSWERS:
+    if subcommand not in _HANDLERS:
         raise Failure(WRONG, f"unknown sub-command '{subcommand}': see cl_status --help")
-    count, answer = _ANSWERS[subcommand]
+    count, answer = _HANDLERS[subcommand]
     if len(words) < count:
         raise Failure(
             WRONG, f"{subcommand}: {count} name{'s are' if count > 1 else ' is'} required: see cl_status --help"
@@ -140,7 +140,7 @@ def _cluster() -> HeartbeatFacts:
 
 def _is_running(call: ToolCall) -> int:
     is_running = ask_heartbeat(NO) is not None
-    call.say(f"Heartbeat is {'running' if is_running else 'stopped'} on this machine.\n")
+    call.print_text(f"Heartbeat is {'running' if is_running else 'stopped'} on this machine.\n")
     if is_running and call.given.has("details"):
         return _list_nodes(call, _cluster(), [])
     return OK if is_running else NO
@@ -148,7 +148,7 @@ def _is_running(call: ToolCall) -> int:
 
 def _resources(call: ToolCall) -> int:
     share = hb_moves.share_held()  # loaded on demand, because it imports the CIB code
-    call.say(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
+    call.print_text(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
     return OK
 
 
@@ -159,10 +159,10 @@ def _list_nodes(call: ToolCall, cluster: HeartbeatFacts, _words: Sequence[str]) 
         if kind not in wanted:
             continue
         if call.given.has("details"):
-            call.say(f"\n{node}\t{cluster.state(node)}\t(nodetype: {kind})\n")
+            call.print_text(f"\n{node}\t{cluster.state(node)}\t(nodetype: {kind})\n")
             _list_links(call, cluster, [node])
         else:
-            call.say(f"{node}\n")
+            call.print_text(f"{node}\n")
     return OK
 
 
@@ -170,7 +170,7 @@ def _list_links(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -
     if words[0] not in cluster.nodes:
         raise Failure(UNKNOWN, f"unknown node '{words[0]}': expected one of {', '.join(cluster.nodes)}")
     for name, state in cluster.links(words[0]).items():
-        call.say(f"\t{name}\t{state}\n" if call.given.has("details") else f"\t{name}\n")
+        call.print_text(f"\t{name}\t{state}\n" if call.given.has("details") else f"\t{name}\n")
     return OK
 
 
@@ -179,25 +179,25 @@ def _link(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     links = cluster.links(node)
     if link not in links:
         raise Failure(UNKNOWN, f"'{link}' is not a link to {node}: expected {' or '.join(links)}")
-    return _say(call, links[link], f"the link {link} to {node} is")
+    return _print_result(call, links[link], f"the link {link} to {node} is")
 
 
 def _node_type(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    return _say(call, cluster.kind(words[0]), f"{words[0]} is of type")
+    return _print_result(call, cluster.kind(words[0]), f"{words[0]} is of type")
 
 
 def _node_state(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    return _say(call, cluster.state(words[0]), f"{words[0]} is")
+    return _print_result(call, cluster.state(words[0]), f"{words[0]} is")
 
 
 def _node_weight(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     cluster.kind(words[0])
-    return _say(call, _WEIGHT, f"{words[0]} has the weight")
+    return _print_result(call, _WEIGHT, f"{words[0]} has the weight")
 
 
 def _node_site(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     cluster.kind(words[0])
-    return _say(call, "", f"{words[0]} has no site")
+    return _print_result(call, "", f"{words[0]} has no site")
 
 
 def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
@@ -206,7 +206,7 @@ def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> in
     is_online = client in _PROCESSES and cluster.state(node) == "active"
     if node == cluster.status.node:
         is_online = dict(cluster.status.processes).get(client, "").startswith("running (")
-    return _say(call, "online" if is_online else "offline", f"{client} on {node} is")
+    return _print_result(call, "online" if is_online else "offline", f"{client} on {node} is")
 
 
 def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
@@ -224,23 +224,23 @@ def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
             directive, _, value = line.partition("#")[0].strip().partition(" ")
             if directive not in ("node", "stonith", "stonith_host"):  # these can repeat, and some contain secrets
                 known[directive] = value.strip()
-    if config.engine == "corosync" and name in OF_THE_RING:
-        raise Failure(NO, f"the cluster stack is Corosync: {OF_THE_RING[name]}")
+    if config.engine == "corosync" and name in IGNORED_WITH_COROSYNC:
+        raise Failure(NO, f"the cluster stack is Corosync: {IGNORED_WITH_COROSYNC[name]}")
     if not known.get(name):
         raise Failure(NO, f"'{name}' is not set in ha.cf")
-    return _say(call, known[name], f"{name} is")
+    return _print_result(call, known[name], f"{name} is")
 
 
 def _seconds(duration_ms: int) -> str:
     return f"{duration_ms}ms" if duration_ms % 1000 else str(duration_ms // 1000)
 
 
-def _say(call: ToolCall, answer: str, sentence: str) -> int:
-    call.say(f"{sentence} {answer}".rstrip() + "\n" if call.given.has("readable") else f"{answer}\n")
+def _print_result(call: ToolCall, answer: str, sentence: str) -> int:
+    call.print_text(f"{sentence} {answer}".rstrip() + "\n" if call.given.has("readable") else f"{answer}\n")
     return NO if answer in ("dead", "offline") else OK
 
 
-_ANSWERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str]], int]]] = {
+_HANDLERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str]], int]]] = {
     "listnodes": (0, _list_nodes),
     "nodetype": (1, _node_type),
     "nodestatus": (1, _node_state),

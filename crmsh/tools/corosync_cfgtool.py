@@ -7,9 +7,9 @@ import sys
 from crmd.client import Client
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import acting_user
-from crmsh.tools.corosync_terms import ClusterSeen, look
-from crmsh.tools.real_corosync import hand_over
-from heartbeat.config.comparison import worded
+from crmsh.tools.corosync_terms import StackSnapshot, query_stack
+from crmsh.tools.real_corosync import exec_real_tool
+from heartbeat.config.comparison import describe_reload
 from host.health.links import Ring
 from ipc import exit_codes
 from manage.ground.failure import Failure
@@ -42,7 +42,7 @@ _FAULTY = 1
 
 def main(argv: list[str] | None = None) -> int:
     """Run the tool and return its exit code."""
-    hand_over(TOOL.name, argv)
+    exec_real_tool(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 
@@ -52,10 +52,10 @@ def _answer(call: ToolCall) -> int:
         if given.has("reopen") or given.has("enable"):
             return exit_codes.OK
         raise UsageError("an option is required, such as -s to show the links")
-    seen = look()
+    seen = query_stack()
     if given.has("reload"):
         with Client.connect(user=acting_user()) as client:
-            call.say("".join(f"{line}\n" for line in (*reload_files(client), "Done")))
+            call.print_text("".join(f"{line}\n" for line in (*reload_files(client), "Done")))
     elif given.has("address"):
         name = seen.name_of(given.get("address"))
         if not seen.addresses(name):
@@ -63,11 +63,11 @@ def _answer(call: ToolCall) -> int:
                 exit_codes.ERROR,
                 f"the address of {name} is not known: no heartbeat was received from it since this node started",
             )
-        call.say(f"{' '.join(seen.addresses(name))}\n")
+        call.print_text(f"{' '.join(seen.addresses(name))}\n")
     elif given.has("nodes"):
-        _tell_nodes(call, seen)
+        _print_nodes(call, seen)
     else:
-        return _tell_links(call, seen)
+        return _print_links(call, seen)
     return exit_codes.OK
 
 
@@ -78,11 +78,11 @@ def reload_files(client: Client) -> list[str]:
         raise Failure(exit_codes.ERROR, "the reload failed on some members", done.problems)
     return [
         "Reloading ha.cf and authkeys; this cluster does not use corosync.conf",
-        *(f"{member.node}: {line}" for member in done.members for line in worded(member.taken)),
+        *(f"{member.node}: {line}" for member in done.members for line in describe_reload(member.taken)),
     ]
 
 
-def _chosen(call: ToolCall, seen: ClusterSeen) -> list[tuple[int, Ring]]:
+def _chosen(call: ToolCall, seen: StackSnapshot) -> list[tuple[int, Ring]]:
     wanted = call.given.get("link")
     found = [(number, ring) for number, ring in enumerate(seen.rings) if wanted in ("", str(number), ring.address)]
     if wanted and not found:
@@ -91,26 +91,26 @@ def _chosen(call: ToolCall, seen: ClusterSeen) -> list[tuple[int, Ring]]:
     return found
 
 
-def _tell_links(call: ToolCall, seen: ClusterSeen) -> int:
+def _print_links(call: ToolCall, seen: StackSnapshot) -> int:
     found = _chosen(call, seen)
-    call.say(f"Local node ID {seen.own_id}\n")
+    call.print_text(f"Local node ID {seen.own_id}\n")
     for number, ring in found:
         address, names = ring.address, ring.silent
         state = f"FAULTY: no heartbeats from {', '.join(names)}" if names else "active with no faults"
         # Corosync prints no spaces before the tabs, but ha_cluster_exporter needs them to find the links.
-        call.say(f"RING ID {number}\n\tid \t= {address}\n\tstatus \t= ring {number} {state}\n")
+        call.print_text(f"RING ID {number}\n\tid \t= {address}\n\tstatus \t= ring {number} {state}\n")
     return _FAULTY if any(ring.silent for _, ring in found) else exit_codes.OK
 
 
-def _tell_nodes(call: ToolCall, seen: ClusterSeen) -> None:
+def _print_nodes(call: ToolCall, seen: StackSnapshot) -> None:
     found, own = _chosen(call, seen), seen.status.node
-    call.say(f"Local node ID {seen.own_id}, transport udpu\n")
+    call.print_text(f"Local node ID {seen.own_id}, transport udpu\n")
     for name in (name for name in seen.members if name != own):
-        call.say(f"nodeid: {seen.ids.get(name, '0')} reachable\n")
+        call.print_text(f"nodeid: {seen.ids.get(name, '0')} reachable\n")
         for number, ring in found:
             ends = f"{ring.addresses.get(own, ring.address)}->{ring.addresses.get(name, name)}"
-            call.say(f"   LINK: {number} udp ({ends}) enabled{'' if name in ring.silent else ' connected'}\n")
-        call.say("\n")
+            call.print_text(f"   LINK: {number} udp ({ends}) enabled{'' if name in ring.silent else ' connected'}\n")
+        call.print_text("\n")
 
 
 if __name__ == "__main__":

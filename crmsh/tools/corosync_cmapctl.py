@@ -9,8 +9,8 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import LOOK_S, ClusterSeen, changes, look
-from crmsh.tools.real_corosync import hand_over
+from crmsh.tools.corosync_terms import POLL_S, StackSnapshot, changes, query_stack
+from crmsh.tools.real_corosync import exec_real_tool
 from host.health.links import votes_needed
 from ipc import exit_codes
 from ipc.digits import is_number
@@ -19,7 +19,7 @@ from manage.ground.options import REQUIRED, Option, UsageError
 
 _ONLY_READ = "the keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]
-_UNBLOCK_LOOKS = 10
+_UNBLOCK_POLLS = 10
 """How often to poll for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
 TOOL = Tool(
     "corosync-cmapctl",
@@ -61,7 +61,7 @@ class KeyValue(NamedTuple):
 
 def main(argv: list[str] | None = None) -> int:
     """Run the tool and return its exit code."""
-    hand_over(TOOL.name, argv)
+    exec_real_tool(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 
@@ -77,16 +77,16 @@ def _answer(call: ToolCall) -> int:
         return _unblock(words)
     if given.has("track") or given.has("track-prefix"):
         _track(call, lambda key: key in words if given.has("track") else key.startswith(tuple(words)))
-    values = values_of(look())
+    values = values_of(query_stack())
     for key in words if given.has("get") else ():
         if key not in values:
             # pcs looks for the name of the error.
             raise Failure(exit_codes.ERROR, f"there is no key {key}. Error CS_ERR_NOT_EXIST")
-        call.say(f"{values[key].text}\n" if given.has("quiet") else _line(key, values[key]))
+        call.print_text(f"{values[key].text}\n" if given.has("quiet") else _line(key, values[key]))
     if given.has("get"):
         return exit_codes.OK
     lines = [_line(key, value) for key, value in values.items() if key.startswith(tuple(words) or "")]
-    call.say("".join(lines))
+    call.print_text("".join(lines))
     return exit_codes.OK if lines else exit_codes.ERROR
 
 
@@ -101,15 +101,15 @@ def _unblock(words: list[str]) -> int:
     """
     if words != _UNBLOCK:
         raise Failure(exit_codes.UNIMPLEMENTED, f"option --set: {_ONLY_READ}")
-    for _ in range(_UNBLOCK_LOOKS):
-        seen = look()
+    for _ in range(_UNBLOCK_POLLS):
+        seen = query_stack()
         if not _waits(seen):
             return exit_codes.OK
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
     raise Failure(exit_codes.ERROR, seen.status.quorum.why)
 
 
-def _waits(seen: ClusterSeen) -> bool:
+def _waits(seen: StackSnapshot) -> bool:
     """Return whether the partition has enough votes, but lacks quorum until other nodes have joined."""
     quorum = seen.status.quorum
     return not quorum.quorate and quorum.votes >= (1 if quorum.expected == 2 else votes_needed(quorum))
@@ -121,11 +121,11 @@ def _track(call: ToolCall, is_wanted: Callable[[str], bool]) -> None:
         for key, value in (before | now).items():
             if before.get(key) != now.get(key):
                 verb = "delete" if key not in now else "modify" if key in before else "create"
-                call.say(f"{verb}> {_line(key, value)}")
+                call.print_text(f"{verb}> {_line(key, value)}")
         sys.stdout.flush()
 
 
-def values_of(seen: ClusterSeen) -> dict[str, KeyValue]:
+def values_of(seen: StackSnapshot) -> dict[str, KeyValue]:
     """Return the cmap_keys(7) keys that have an equivalent in the native stack."""
     status, here = seen.status, set(seen.members)
     found: dict[str, KeyValue] = {}

@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import look
-from crmsh.tools.real_corosync import hand_over
+from crmsh.tools.corosync_terms import query_stack
+from crmsh.tools.real_corosync import exec_real_tool
 from ipc import exit_codes
 from manage.ground.options import REQUIRED, Option
 
@@ -29,23 +29,25 @@ _GROUP = "pacekeeper"
 
 def main(argv: list[str] | None = None) -> int:
     """Run the tool and return its exit code."""
-    hand_over(TOOL.name, argv)
+    exec_real_tool(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
-    seen, between = look(), call.given.get("delimiter")[:1]
+    seen, between = query_stack(), call.given.get("delimiter")[:1]
     if call.given.has("names"):
-        call.say(f"{_GROUP}\n")
+        call.print_text(f"{_GROUP}\n")
         return exit_codes.OK
-    call.say(f"GRP_NAME{between}PID{between}NODEID\n" if between else f"Group Name\t{'PID':>10}\t{'Node ID':>10}\n")
-    call.say("" if between else f"{_GROUP}\n")
+    call.print_text(
+        f"GRP_NAME{between}PID{between}NODEID\n" if between else f"Group Name\t{'PID':>10}\t{'Node ID':>10}\n"
+    )
+    call.print_text("" if between else f"{_GROUP}\n")
     for name in seen.members:
         process, identity = seen.status.pid if name == seen.status.node else 0, seen.ids.get(name, "0")
         if between:
-            call.say(f"{_GROUP}{between}{process}{between}{identity}\n")
+            call.print_text(f"{_GROUP}{between}{process}{between}{identity}\n")
         else:
-            call.say(f"\t\t{process:>10}\t{identity:>10} ({' '.join(seen.addresses(name)) or name})\n")
+            call.print_text(f"\t\t{process:>10}\t{identity:>10} ({' '.join(seen.addresses(name)) or name})\n")
     return exit_codes.OK
 
 

@@ -7,15 +7,15 @@ import time
 from ipaddress import ip_address
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import ClusterSeen, changes, look
-from crmsh.tools.real_corosync import hand_over
+from crmsh.tools.corosync_terms import StackSnapshot, changes, query_stack
+from crmsh.tools.real_corosync import exec_real_tool
 from heartbeat.messages import Status
 from host.health.links import votes_needed
 from ipc import exit_codes
 from ipc.digits import is_number
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option
-from manage.status.blocks import when
+from manage.status.blocks import format_timestamp
 
 TOOL = Tool(
     "corosync-quorumtool",
@@ -51,33 +51,33 @@ _NO_QUORUM, _NO_QUORUM_PARSABLE = 2, 1
 
 def main(argv: list[str] | None = None) -> int:
     """Run the tool and return its exit code."""
-    hand_over(TOOL.name, argv)
+    exec_real_tool(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     given = call.given
     if given.has("expected") or given.has("votes"):
-        _confirm_votes(call, look())
+        _confirm_votes(call, query_stack())
         return exit_codes.OK
     if given.has("monitor"):
         for seen in changes():
-            _tell(call, seen)
+            _print_status(call, seen)
             sys.stdout.flush()
-    seen = look()
-    _tell(call, seen)
+    seen = query_stack()
+    _print_status(call, seen)
     if seen.status.quorum.quorate or (given.has("list") and not given.has("status")):
         return exit_codes.OK
     return _NO_QUORUM_PARSABLE if given.has("parsable") and not given.has("status") else _NO_QUORUM
 
 
-def _tell(call: ToolCall, seen: ClusterSeen) -> None:
+def _print_status(call: ToolCall, seen: StackSnapshot) -> None:
     if not call.given.has("list") or call.given.has("status"):
-        call.say(_quorum(seen.status, seen.own_id))
-    call.say(_members(call, seen))
+        call.print_text(_quorum(seen.status, seen.own_id))
+    call.print_text(_members(call, seen))
 
 
-def _confirm_votes(call: ToolCall, seen: ClusterSeen) -> None:
+def _confirm_votes(call: ToolCall, seen: StackSnapshot) -> None:
     """Accept a vote setting only if it changes nothing. Lowering the expected votes could cause split brain."""
     given, expected = call.given, seen.status.quorum.expected
     if given.has("nodeid"):
@@ -100,7 +100,7 @@ def _quorum(status: Status, own_id: str) -> str:
     two = quorum.basis == "two_node"
     flags = [word for word, holds in (("2Node", two), ("Quorate", quorum.quorate)) if holds]
     return _block("Quorum information", {
-        "Date": when(int(time.time())),
+        "Date": format_timestamp(int(time.time())),
         "Quorum provider": "pacekeeper",
         "Nodes": len(view.members) if view else 0,
         "Node ID": own_id,
@@ -115,7 +115,7 @@ def _quorum(status: Status, own_id: str) -> str:
     })  # fmt: skip
 
 
-def _members(call: ToolCall, seen: ClusterSeen) -> str:
+def _members(call: ToolCall, seen: StackSnapshot) -> str:
     given, status, ids, names = call.given, seen.status, seen.ids, seen.members
     if given.get("order") == "n":
         names.sort()

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from crmd.client import Client
-from crmd.corosync_conf import NAMELESS
+from crmd.corosync_conf import DEFAULT_CLUSTER_NAME
 from crmsh.caller.frame import need_own_process
 from crmsh.caller.opening import acting_user
 from crmsh.tools.live_elements import elements_at
@@ -18,11 +18,11 @@ from host.health.links import Ring, rings
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
-LOOK_S = 0.5
+POLL_S = 0.5
 """The polling interval of tools that watch the cluster."""
 
 
-class ClusterSeen(Struct, frozen=True):
+class StackSnapshot(Struct, frozen=True):
     """A snapshot of the membership, quorum and links as seen from this node."""
 
     status: Status
@@ -54,28 +54,28 @@ class ClusterSeen(Struct, frozen=True):
         raise Failure(exit_codes.ERROR, f"no node has the id '{identity}'; known ids: {', '.join(self.ids.values())}")
 
 
-def look() -> ClusterSeen:
+def query_stack() -> StackSnapshot:
     """Query the local daemons for a snapshot. Raise Failure or ClientError if they are unreachable."""
     status = ask_heartbeat(exit_codes.ERROR)
     if status is None:
         raise Failure(exit_codes.ERROR, "heartbeat is not running on this machine, or does not respond")
-    return ClusterSeen(status, *_configured(), rings(status))
+    return StackSnapshot(status, *_configured(), rings(status))
 
 
-def changes() -> Iterator[ClusterSeen]:
+def changes() -> Iterator[StackSnapshot]:
     """Yield the current snapshot and then each changed one, until a query fails."""
     need_own_process()
     before = None
     while True:
-        if (seen := look()) != before:
+        if (seen := query_stack()) != before:
             yield seen
         before = seen
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
 
 
 def _configured() -> tuple[dict[str, str], str]:
     with Client.connect(user=acting_user()) as client:
         nodes = elements_at(client, "/cib/configuration/nodes/node[not(@type='remote')]", "node", no_children=True)
         names = elements_at(client, "/cib/configuration/crm_config//nvpair[@name='cluster-name']", "nvpair")
-    name = next((pair.get("value") for pair in names), None) or NAMELESS
+    name = next((pair.get("value") for pair in names), None) or DEFAULT_CLUSTER_NAME
     return {node.get("uname", ""): node.get("id", "") for node in nodes}, name

@@ -25,8 +25,8 @@ from crmsh.tools.attribute_request import (
     for_failcount,
     for_master,
     for_standby,
-    pass_over_words,
-    tell_value,
+    ignore_positional_arguments,
+    print_value,
 )
 from crmsh.tools.live_elements import named_node
 from crmsh.tools.resource_cleanup import check_known, cleaned_up
@@ -57,7 +57,7 @@ def main(argv: list[str] | None = None) -> int:
     def answer(call: ToolCall) -> int:
         if call.given.has("list-options"):
             return _list_options(call)
-        return _carry_out(call, for_attribute(call.given))
+        return _execute(call, for_attribute(call.given))
 
     return run_tool(tool, argv, answer)
 
@@ -65,7 +65,7 @@ def main(argv: list[str] | None = None) -> int:
 def main_standby(argv: list[str] | None = None) -> int:
     """Run crm_standby."""
     tool = Tool("crm_standby", "query or change a node's standby state", OPTIONS, words=True, refused=REFUSED)
-    return run_tool(tool, argv, lambda call: _carry_out(call, for_standby(call.given)))
+    return run_tool(tool, argv, lambda call: _execute(call, for_standby(call.given)))
 
 
 def main_failcount(argv: list[str] | None = None) -> int:
@@ -77,12 +77,12 @@ def main_failcount(argv: list[str] | None = None) -> int:
 def main_master(argv: list[str] | None = None) -> int:
     """Run crm_master."""
     tool = Tool("crm_master", "query or change a resource's promotion score", OPTIONS, words=True, refused=REFUSED)
-    return run_tool(tool, argv, lambda call: _carry_out(call, for_master(call.given)))
+    return run_tool(tool, argv, lambda call: _execute(call, for_master(call.given)))
 
 
-def _carry_out(call: ToolCall, wanted: AttributeRequest) -> int:
+def _execute(call: ToolCall, wanted: AttributeRequest) -> int:
     backend = open_backend()
-    pass_over_words(call, call.given.words, lambda: backend)
+    ignore_positional_arguments(call, call.given.words, lambda: backend)
     if wanted.value is None and not wanted.delete:
         _print(call, wanted, backend)
     elif wanted.section in _SET_TAGS:
@@ -120,7 +120,7 @@ def _pairs(wanted: AttributeRequest, backend: Backend, section: str, node: str =
     return [element for element in descendants(parse_xml(found)) if element.tag == "nvpair"]
 
 
-def _meant(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]:
+def _select_pairs(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]:
     """Return the first `nvpair` for the requested name, or for each name that matches the pattern."""
     if not wanted.pattern or wanted.section in _SET_TAGS:
         return {wanted.name: pairs[0]} if pairs else {}
@@ -149,13 +149,13 @@ def _print(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
     node = "" if wanted.section in _SET_TAGS else _node_name(wanted, backend)
     sections = ("status", "nodes") if wanted.section == "any" else (wanted.section,)
     for section in sections:
-        if found := _meant(wanted, _pairs(wanted, backend, section, node)):
+        if found := _select_pairs(wanted, _pairs(wanted, backend, section, node)):
             for name, pair in found.items():
-                tell_value(call, section, name, pair.get("value", ""))
+                print_value(call, section, name, pair.get("value", ""))
             return
     if wanted.default is None:
         raise Failure(exit_codes.NO_SUCH, MISSING)
-    tell_value(call, sections[0], wanted.name, wanted.default)
+    print_value(call, sections[0], wanted.name, wanted.default)
 
 
 # --- changing attributes
@@ -173,9 +173,9 @@ def _new_value(old: str | None, value: str) -> str:
 def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
     found = _pairs(wanted, backend, wanted.section)
     if len(found) > 1:
-        call.say(f"Multiple attributes match name={wanted.name}\n")
+        call.print_text(f"Multiple attributes match name={wanted.name}\n")
         for pair in found:
-            call.say(f"  Value: {pair.get('value')} \t(id={pair.get('id')})\n")
+            call.print_text(f"  Value: {pair.get('value')} \t(id={pair.get('id')})\n")
         text = "Please choose from one of the matches below and supply the 'id' with --attr-id"
         raise Failure(exit_codes.MULTIPLE, text)
     value = None if wanted.delete else wanted.value
@@ -191,7 +191,7 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
     if wanted.delete and found and not wanted.quiet:
         # Like Pacemaker, print the id only if the attribute was selected by name.
         identifier = found[0].get("id") if not wanted.identifier else "(null)"
-        call.say(f"Deleted {wanted.section} option: id={identifier} name={wanted.name}\n")
+        call.print_text(f"Deleted {wanted.section} option: id={identifier} name={wanted.name}\n")
 
 
 def _replication(wanted: AttributeRequest, found: list[Element], value: str) -> Request:
@@ -232,10 +232,10 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
         there = _pairs(wanted, backend, wanted.section, _node_name(wanted, backend)) if is_told else []
         change_attribute(backend, wanted.node, wanted.name, value, lifetime, wanted.set_id)
         for pair in there:
-            _tell_deleted(call, wanted, pair)
+            _report_deleted(call, wanted, pair)
         return
     node = _node_name(wanted, backend)
-    found = _meant(wanted, _pairs(wanted, backend, wanted.section, node))
+    found = _select_pairs(wanted, _pairs(wanted, backend, wanted.section, node))
     meant: list[Element | None] = [*found.values()] if found or wanted.pattern or wanted.delete else [None]
     for old in meant:
         name = wanted.name if old is None else old.get("name", "")
@@ -245,10 +245,10 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
         else:
             edit(backend, partial(_write_of_node, wanted, node, name, value))
         if wanted.delete and old is not None and not (backend.live and lifetime == "reboot"):
-            _tell_deleted(call, wanted, old)
+            _report_deleted(call, wanted, old)
 
 
-def _tell_deleted(call: ToolCall, wanted: AttributeRequest, pair: Element) -> None:
+def _report_deleted(call: ToolCall, wanted: AttributeRequest, pair: Element) -> None:
     """Report a deleted attribute. Callers skip this for live transient attributes, because agents log the output."""
     inside = f" set={wanted.set_id}" if wanted.set_id else ""
     call.inform(f"Deleted {wanted.section} attribute: id={pair.get('id', '')}{inside} name={pair.get('name', '')}\n")
@@ -269,7 +269,7 @@ def _failcount(call: ToolCall) -> int:
     wanted = for_failcount(given)
     operation, interval = given.get("name") or given.get("operation"), given.get("interval")
     backend = open_backend()
-    pass_over_words(call, given.words, lambda: backend)
+    ignore_positional_arguments(call, given.words, lambda: backend)
     copy = read_copy(backend)
     node = known_node(copy, wanted.node) if wanted.node else own_name(backend)
     interval_ms = interval_ms_or(interval, 0) if interval else -1
@@ -286,7 +286,7 @@ def _failcount(call: ToolCall) -> int:
             continue
         total = 1_000_000 if value == "INFINITY" else min(1_000_000, total + int(value or 0))
     shown = "INFINITY" if total >= 1_000_000 else str(total)
-    tell_value(call, "status", f"fail-count-{wanted.name}", shown)
+    print_value(call, "status", f"fail-count-{wanted.name}", shown)
     return exit_codes.OK
 
 
@@ -296,7 +296,7 @@ def _list_options(call: ToolCall) -> int:
         raise UsageError(f"Invalid --list-options value '{asked}'. Allowed values: cluster")
     if call.as_xml:
         call.root.below.append(options_xml())
-    call.say(options_text(everything=call.given.has("all")))
+    call.print_text(options_text(everything=call.given.has("all")))
     return 0
 
 

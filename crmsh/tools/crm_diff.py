@@ -6,7 +6,7 @@ import sys
 
 from cib.document import Document
 from cib.errors import CibError, OldDataError
-from cib.patches.as_crm_diff import PeerComparison
+from cib.patches.as_crm_diff import PacemakerComparison
 from cib.patches.input import apply_input
 from cib.patches.patch import Patch
 from cib.tree.xml import parse_xml, path_step, to_text
@@ -61,8 +61,8 @@ def _compare(call: ToolCall, old: Document, new: Document) -> int:
         text = f"{path_step(old.root)} and {path_step(new.root)} cannot be compared: expected the same name and id"
         raise Failure(exit_codes.DATA_ERROR, text)
     if not versions:
-        _take_versions(old, new)
-    changes = PeerComparison(ordered=not as_cib).changes(old.root, new.root)
+        _copy_versions(old, new)
+    changes = PacemakerComparison(ordered=not as_cib).changes(old.root, new.root)
     if not changes:
         return exit_codes.OK
     patch = Patch(changes)
@@ -77,7 +77,7 @@ def _compare(call: ToolCall, old: Document, new: Document) -> int:
     return exit_codes.ERROR
 
 
-def _take_versions(old: Document, new: Document) -> None:
+def _copy_versions(old: Document, new: Document) -> None:
     """Copy the old document's version to the new one, so that the comparison ignores versions."""
     for name in VERSION_ATTRIBUTES:
         version = old.root.get(name)
@@ -110,7 +110,7 @@ def _show(call: ToolCall, element: str, data: bytes) -> None:
     text = to_text(parse_xml(data))
     if call.as_xml:
         call.root.add(element).raw = text
-    call.say(text)
+    call.print_text(text)
 
 
 def _document(call: ToolCall, file_option: str, text_option: str, which: str) -> Document:

@@ -43,9 +43,9 @@ def _answer(call: ToolCall) -> int:
         if call.as_xml:
             call.root.add("result-code", code=code, name=name if given.has("name") else None, description=text)
         elif listed:
-            call.say(f"{code:5}: {name:26}  {text}\n" if given.has("name") else f"{code:5}: {text}\n")
+            call.print_text(f"{code:5}: {name:26}  {text}\n" if given.has("name") else f"{code:5}: {text}\n")
         else:
-            call.say(f"{name} - {text}\n" if given.has("name") else f"{text}\n")
+            call.print_text(f"{name} - {text}\n" if given.has("name") else f"{text}\n")
     return exit_codes.OK
 
 

@@ -20,7 +20,7 @@ from manage.ground.envelope import XmlTag
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.options import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError
-from manage.status.live_parts import LiveParts, live_parts
+from manage.status.live_parts import ControllerStatus, query_controller_status
 from manage.status.model import ClusterStatus
 from manage.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
 from manage.status.reader import read_status
@@ -135,7 +135,7 @@ def add_resources(root: XmlTag, backend: Backend, node: str = "") -> None:
 def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     given = call.given
     if given.has("daemonize"):
-        return background_view.keep_written(given, TOOL.options, main)
+        return background_view.daemonize(given, TOOL.options, main)
     if given.has("as-xml"):
         call.form = "xml"
     elif given.has("as-html") or given.has("html-cgi"):
@@ -153,7 +153,7 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
         return live_view.watch(
             backend, lambda data, parts: _rendered(call, data, show_options, parts, colours), sys.stdout
         )
-    text = _rendered(call, backend.parsed(), show_options, live_parts(backend), colours)
+    text = _rendered(call, backend.parsed(), show_options, query_controller_status(backend), colours)
     target = given.get("as-html", "-")
     if target == "-":
         sys.stdout.write(text)
@@ -231,17 +231,17 @@ def _change_sections(sections: set[str], value: str, include: bool, options: Sho
 
 
 def _rendered(
-    call: ToolCall, data: Document | bytes, options: ShowOptions, live: LiveParts | None, colours: bool
+    call: ToolCall, data: Document | bytes, options: ShowOptions, live: ControllerStatus | None, colours: bool
 ) -> str:
     """Render the status in the requested format. For standard XML, fill in `call.root` and return ""."""
     given = call.given
     with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
-    status = served.read_served(data) if with_services else read_status(data)
+    status = served.read_status_with_services(data) if with_services else read_status(data)
     if live is None:
         # For a file, omit the advice so that the output matches Pacemaker's.
         status.advice = []
     else:
-        live.complete(status)
+        live.merge_into(status)
     if given.has("node"):
         options.only_nodes = nodes_named(status, given.get("node"))
     if given.has("resource"):

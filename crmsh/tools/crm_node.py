@@ -6,7 +6,7 @@ import os
 import sys
 
 from crmd.client import Client
-from crmsh.caller.frame import Tool, ToolCall, run, stray_words
+from crmsh.caller.frame import Tool, ToolCall, run, unexpected_arguments
 from crmsh.caller.opening import acting_user, open_backend
 from crmsh.tools.live_elements import elements_at
 from manage.actions.leftovers import remove_node_everywhere
@@ -47,7 +47,7 @@ def _answer(call: ToolCall) -> int:
     command = chosen[-1]
     # Agents often ask for the local node name. The executor provides it in the environment, which saves a query.
     if command == "name" and (name := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):  # noqa: SIM112
-        _tell_name(call, name)
+        _print_name(call, name)
         return 0
     if command == "remove":
         return _remove(call)
@@ -56,24 +56,24 @@ def _answer(call: ToolCall) -> int:
             return _from_nodes(command, call, client)
         state = client.state()
         if command == "name":
-            _tell_name(call, state.node)
+            _print_name(call, state.node)
         elif command == "quorum":
             if call.as_xml:
                 call.root.add("cluster-info", quorum=state.quorate)
-            call.say(f"{int(state.quorate)}\n")
+            call.print_text(f"{int(state.quorate)}\n")
         else:
             if call.as_xml:
                 listed = call.root.add("nodes")
                 for member in state.members:
                     listed.add("node", name=member, state="member")
-            call.say(" ".join(state.members) + "\n")
+            call.print_text(" ".join(state.members) + "\n")
     return 0
 
 
-def _tell_name(call: ToolCall, name: str) -> None:
+def _print_name(call: ToolCall, name: str) -> None:
     if call.as_xml:
         call.root.add("node-info", uname=name)
-    call.say(f"{name}\n")
+    call.print_text(f"{name}\n")
 
 
 def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
@@ -89,7 +89,7 @@ def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
             condition = "member" if name in state.members else "lost"
             if listed is not None:
                 listed.add("node", id=identifier, name=name, state=condition)
-            call.say(f"{identifier} {name} {condition}\n")
+            call.print_text(f"{identifier} {name} {condition}\n")
         return 0
     if command == "cluster-id":
         found = [node for node in nodes if node[1] == state.node]
@@ -100,14 +100,14 @@ def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
     identifier, name = found[0]
     if call.as_xml:
         call.root.add("node-info", nodeid=identifier, uname=name)
-    call.say(f"{identifier if command == 'cluster-id' else name}\n")
+    call.print_text(f"{identifier if command == 'cluster-id' else name}\n")
     return 0
 
 
 def _remove(call: ToolCall) -> int:
     name = call.given.get("remove")
     if call.given.words:
-        raise stray_words(call.given.words)  # a user who names two nodes would assume that both were removed
+        raise unexpected_arguments(call.given.words)  # a user who names two nodes would assume that both were removed
     if not call.given.has("force"):
         raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to proceed")
     remove_node_everywhere(open_backend(), name, force=True)

@@ -7,27 +7,27 @@ import sys
 
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import parent_of, tag_of, to_text
-from crmsh.caller.frame import Tool, ToolCall, run, stray_words
+from crmsh.caller.frame import Tool, ToolCall, run, unexpected_arguments
 from crmsh.caller.messages import write_message
 from crmsh.caller.opening import file_backend, open_backend
 from crmsh.tools import crm_mon
-from crmsh.tools.resource_by_hand import by_hand
+from crmsh.tools.resource_by_hand import run_agent_action
 from crmsh.tools.resource_cleanup import check_known, cleanup
 from crmsh.tools.resource_digests import digests
 from crmsh.tools.resource_failure import fail
 from crmsh.tools.resource_history import history
 from crmsh.tools.resource_moves import ban_resource, clear_resource, move
-from crmsh.tools.resource_values import delete_value, get_value, set_value, tell_value
+from crmsh.tools.resource_values import delete_value, get_value, print_value, set_value
 from ipc import exit_codes
 from manage.actions.constraint_listing import add_listing, listing
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.parameters import found_resource
-from manage.actions.restarting import Told, restart, restart_on, where_it_runs
+from manage.actions.parameters import find_resource_for_tool
+from manage.actions.restarting import RestartProgress, require_active_nodes, restart, restart_on
 from manage.actions.waiting import OperationFailed
 from manage.agents.by_hand import operation_of
 from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
 from manage.backend import Backend, BackendError
-from manage.configuration.cluster_options import OF_DEVICES, OF_PRIMITIVES, options_text, options_xml
+from manage.configuration.cluster_options import DEVICE_OPTION_LIST, PRIMITIVE_OPTION_LIST, options_text, options_xml
 from manage.configuration.plan import explanation_of
 from manage.configuration.sections import CONTAINERS
 from manage.configuration.working_copy import WorkingCopy
@@ -171,7 +171,7 @@ def _answer(call: ToolCall) -> int:
     given = call.given
     by_hand = any(given.has(option) for option in _BY_HAND)
     if given.words and not by_hand and not given.has("digests"):
-        raise stray_words(given.words)
+        raise unexpected_arguments(given.words)
     if any(given.has(key) for key in _OF_AGENTS) and not (by_hand and not given.has("resource")):
         if given.has("resource"):
             raise UsageError("--class, --agent, and --provider cannot be used with -r/--resource")
@@ -219,7 +219,7 @@ def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
 
 
 def _by_hand(call: ToolCall, backend: Backend) -> int:
-    return by_hand(call, backend)
+    return run_agent_action(call, backend)
 
 
 def _digests(call: ToolCall, backend: Backend) -> int:
@@ -246,13 +246,13 @@ def _list_raw(call: ToolCall, backend: Backend) -> int:
         listed = call.root.add("list", name="resource names", count=len(names))
         for name in names:
             listed.add("item", name, name="resource")
-    call.say("".join(f"{name}\n" for name in names) if found else "No resources are configured\n")
+    call.print_text("".join(f"{name}\n" for name in names) if found else "No resources are configured\n")
     return exit_codes.OK
 
 
 def _query_xml(call: ToolCall, backend: Backend) -> int:
     data = backend.parsed()
-    element = found_resource(WorkingCopy(data.root), call.given.get("resource"))
+    element = find_resource_for_tool(WorkingCopy(data.root), call.given.get("resource"))
     views = find_views(read_status(data).resources, element.get("id", ""))[:1]
     if call.as_xml:
         both = call.root.add("resource_config")
@@ -293,7 +293,7 @@ def _get_value(call: ToolCall, backend: Backend) -> int:
     if not given.get("node") or not is_of_agent:
         return get_value(call, backend)
     data, name = backend.parsed(), given.get("get-parameter")
-    element = found_resource(WorkingCopy(data.root), given.get("resource"))
+    element = find_resource_for_tool(WorkingCopy(data.root), given.get("resource"))
     if element.tag != "primitive":
         raise UsageError(
             f"--node: only primitives have node-specific parameters, and '{element.get('id')}' is not a primitive"
@@ -302,7 +302,7 @@ def _get_value(call: ToolCall, backend: Backend) -> int:
     if value is None:
         text = f"Attribute '{name}' not found for '{element.get('id')}' on {given.get('node')}"
         raise ActionError(exit_codes.NO_SUCH, text)
-    tell_value(call, name, value)
+    print_value(call, name, value)
     return exit_codes.OK
 
 
@@ -315,24 +315,24 @@ def _why(call: ToolCall, backend: Backend) -> int:
             where = [each.name for each in view.running_on()]
             if not node or node in where:
                 tag = listed.add("resource", id=view.id, running=bool(where), host=node or None)
-                _tell_why(call, tag, view.id, where, reasons(status, view, node))
+                _print_reasons(call, tag, view.id, where, reasons(status, view, node))
         return exit_codes.OK
-    name = found_resource(WorkingCopy(data.root), call.given.get("resource")).get("id", "")
+    name = find_resource_for_tool(WorkingCopy(data.root), call.given.get("resource")).get("id", "")
     where = [place for place, _ in places_of(data, name)]
     found = [reason for view in find_views(status.resources, name)[:1] for reason in reasons(status, view, node)]
     tag = call.root.add("reason", running=None if node else bool(where), running_on=node if node in where else None)
-    _tell_why(call, tag, name, where, found)
+    _print_reasons(call, tag, name, where, found)
     return exit_codes.OK
 
 
-def _tell_why(call: ToolCall, tag: XmlTag, name: str, where: list[str], found: list[Hindrance]) -> None:
+def _print_reasons(call: ToolCall, tag: XmlTag, name: str, where: list[str], found: list[Hindrance]) -> None:
     checks = {reason.attribute.replace("-", "__"): reason.value for reason in found if reason.attribute}
     tag.add("check", **{"id": name, **checks})
     if node := call.given.get("node"):
-        call.say(f"Resource {name} is {'' if node in where else 'not '}running on host {node}\n")
+        call.print_text(f"Resource {name} is {'' if node in where else 'not '}running on host {node}\n")
     else:
-        call.say(f"Resource {name} is {'running on ' + ', '.join(where) if where else 'not running'}\n")
-    call.say("".join(f"  * {reason.text}\n" for reason in found))
+        call.print_text(f"Resource {name} is {'running on ' + ', '.join(where) if where else 'not running'}\n")
+    call.print_text("".join(f"  * {reason.text}\n" for reason in found))
 
 
 def _constraints(call: ToolCall, backend: Backend) -> int:
@@ -347,7 +347,7 @@ def _constraints(call: ToolCall, backend: Backend) -> int:
 
 def _constrained(copy: WorkingCopy, call: ToolCall) -> str:
     """Return the resource whose constraints to list: the outermost parent or, with --force, the resource itself."""
-    element = found_resource(copy, call.given.get("resource"))
+    element = find_resource_for_tool(copy, call.given.get("resource"))
     while not call.given.has("force") and (parent := parent_of(element)) is not None and parent.tag in CONTAINERS:
         element = parent
     return element.get("id", "")
@@ -371,7 +371,7 @@ def _agents(call: ToolCall, backend: Backend) -> int:
         listed, each = call.root.add("providers", for_=kind), "provider"
     for name in names:
         listed.add(each, name)
-    call.say("".join(f"{name}\n" for name in names))
+    call.print_text("".join(f"{name}\n" for name in names))
     return exit_codes.OK
 
 
@@ -394,7 +394,7 @@ def _metadata(call: ToolCall, backend: Backend) -> int:
     described = (as_device(text) if agent.startswith("stonith:") else text).decode()
     if call.as_xml:
         call.root.add("metadata").raw = described
-    call.say(described)
+    call.print_text(described)
     return exit_codes.OK
 
 
@@ -412,10 +412,10 @@ def _wait(call: ToolCall, backend: Backend) -> int:
 
 def _restart(call: ToolCall, backend: Backend) -> int:
     given, copy, force = call.given.get("resource"), read_copy(backend), call.given.has("force")
-    name, node = found_resource(copy, given).get("id", ""), call.given.get("node")
-    before = where_it_runs(copy, given, node)
+    name, node = find_resource_for_tool(copy, given).get("id", ""), call.given.get("node")
+    before = require_active_nodes(copy, given, node)
     node = node or (before[0] if given != name else "")
-    tell = _tell_failure if call.given.has("quiet") else _tell
+    tell = _print_failure if call.given.has("quiet") else _print_progress
     if node:
         restart_on(backend, given, node, tell, force=force, limit_ms=_limit_ms(call))
     else:
@@ -429,13 +429,13 @@ def _restart(call: ToolCall, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _tell(told: Told) -> None:
+def _print_progress(told: RestartProgress) -> None:
     write_message(sys.stderr, "WARNING" if isinstance(told, OperationFailed) else "INFO", told.text)
 
 
-def _tell_failure(told: Told) -> None:
+def _print_failure(told: RestartProgress) -> None:
     if isinstance(told, OperationFailed):
-        _tell(told)
+        _print_progress(told)
 
 
 def _delete(call: ToolCall, backend: Backend) -> int:
@@ -444,7 +444,7 @@ def _delete(call: ToolCall, backend: Backend) -> int:
         raise UsageError("Must supply the resource's type with -t: primitive, group, clone or bundle")
 
     def change(copy: WorkingCopy) -> None:
-        element = found_resource(copy, name)
+        element = find_resource_for_tool(copy, name)
         if tag_of(element) != kind:
             raise ActionError(exit_codes.USAGE, f"'{name}' is a {tag_of(element)}, not a {kind}")
         copy.delete([name], call.given.has("force"))
@@ -455,14 +455,14 @@ def _delete(call: ToolCall, backend: Backend) -> int:
 
 def _list_options(call: ToolCall, backend: Backend) -> int:
     kind = call.given.get("list-options")
-    listed = {"primitive": OF_PRIMITIVES, "fencing": OF_DEVICES}.get(kind)
+    listed = {"primitive": PRIMITIVE_OPTION_LIST, "fencing": DEVICE_OPTION_LIST}.get(kind)
     if listed is None:
         raise UsageError(f"Error parsing option --list-options: '{kind}' is not known, expected primitive or fencing")
     if call.as_xml:
         call.root.below.append(options_xml(listed))
         return exit_codes.OK
-    if listed is OF_DEVICES:
-        call.say(options_text(listed, everything=call.given.has("all")))
+    if listed is DEVICE_OPTION_LIST:
+        call.print_text(options_text(listed, everything=call.given.has("all")))
         return exit_codes.OK
     call.write("Primitive meta-attributes\n\n")
     for each in RESOURCE_META:

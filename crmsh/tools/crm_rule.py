@@ -17,7 +17,7 @@ from crmsh.tools.input_xml import parse_given
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option, Parsed, UsageError
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 _M, _D = "Modes", "Data"
 TOOL = Tool(
@@ -53,14 +53,14 @@ def _answer(call: ToolCall) -> int:
         raise UsageError("No mode operation given")
     if not given.has("rule"):
         raise UsageError("--check requires use of --rule=")
-    zone = zone_here()
+    zone = process_zone()
     context = RuleContext(now=_now(given, zone), zone=zone)
     root = _document(call)
     code = exit_codes.OK
     for name in given.all("rule"):
         try:
             code, text = _check(root, name, context)
-            call.say(f"Rule {name} {text}\n")
+            call.print_text(f"Rule {name} {text}\n")
         except _Undecided as undecided:
             code = undecided.rc
             error = f"Could not determine whether rule {name} is in effect: {undecided.reason}"

@@ -62,7 +62,7 @@ def main(argv: list[str] | None = None) -> int:
 
 def _answer(call: ToolCall) -> int:
     try:
-        return _carry_out(call)
+        return _execute(call)
     except Failure as error:
         if not call.as_xml or isinstance(error, BackendError):
             raise
@@ -72,12 +72,12 @@ def _answer(call: ToolCall) -> int:
         return error.rc
 
 
-def _carry_out(call: ToolCall) -> int:
+def _execute(call: ToolCall) -> int:
     command = next((key for key, _ in reversed(call.given.given) if key in COMMANDS), "")
     if not command:
         raise UsageError("a query or command is needed, such as --which or --create NAME (see --help)")
     if command in NAMED:
-        return _commanded(call, command, _checked(call.given.get(command)))
+        return _run_named_command(call, command, _checked(call.given.get(command)))
     name = _in_use()
     if not name:
         raise Failure(exit_codes.NO_SUCH, "No active shadow configuration defined")
@@ -90,7 +90,7 @@ def _carry_out(call: ToolCall) -> int:
     return _edit(name) if command == "edit" else _diff(call, name)
 
 
-def _commanded(call: ToolCall, command: str, name: str) -> int:
+def _run_named_command(call: ToolCall, command: str, name: str) -> int:
     if command == "create-empty":
         _create_empty(call, name)
     elif command in ("create", "reset"):
@@ -101,7 +101,7 @@ def _commanded(call: ToolCall, command: str, name: str) -> int:
         return _delete(call, name)
     else:
         _content(name)
-    return _begin(call, name, switch=command == "switch")
+    return _activate(call, name, switch=command == "switch")
 
 
 def _checked(name: str) -> str:
@@ -117,7 +117,7 @@ def _checked(name: str) -> str:
 def _show_name(call: ToolCall, name: str) -> int:
     if call.as_xml:
         call.root.add("shadow", instance=name)
-    call.say(f"{name}\n")
+    call.print_text(f"{name}\n")
     return exit_codes.OK
 
 
@@ -125,7 +125,7 @@ def _show_file(call: ToolCall, name: str) -> int:
     path = shadow_path(name)
     if call.as_xml:
         call.root.add("shadow", instance=name, file=path)
-    call.say(f"{path}\n")
+    call.print_text(f"{path}\n")
     return exit_codes.OK
 
 
@@ -133,7 +133,7 @@ def _display(call: ToolCall, name: str) -> int:
     text = _document(_content(name), str(shadow_path(name))).to_bytes().decode()
     if call.as_xml:
         call.root.add("shadow", instance=name).add("content").raw = text
-    call.say(text)
+    call.print_text(text)
     return exit_codes.OK
 
 
@@ -147,7 +147,7 @@ def _diff(call: ToolCall, name: str) -> int:
     patch = Patch(changes, active.version, shadow.version)
     if shown is not None:
         shown.add("xml-patchset").raw = serialise_pretty(parse(patch.to_xml())).decode()
-    call.say("".join(f"{line}\n" for line in patch_lines(patch)))
+    call.print_text("".join(f"{line}\n" for line in patch_lines(patch)))
     return exit_codes.ERROR
 
 
@@ -177,7 +177,7 @@ def _create_empty(call: ToolCall, name: str) -> None:
         raise UsageError(f"there is no schema '{schema}', expected one of {', '.join(schema_names())}")
     document.root.set("validate-with", schema)
     _write(name, document.to_bytes())
-    call.say(f"Created new {schema} configuration\n")
+    call.print_text(f"Created new {schema} configuration\n")
 
 
 def _copy(call: ToolCall, name: str, *, reset: bool) -> None:
@@ -185,14 +185,14 @@ def _copy(call: ToolCall, name: str, *, reset: bool) -> None:
         _refuse_existing(call, name)
     elif not call.given.has("force"):
         if _in_use() != name:
-            raise _danger("reset", "overwrites", "shadow file", name)
+            raise _force_required("reset", "overwrites", "shadow file", name)
         _content(name)
     _write(name, _active_content())
 
 
 def _commit(call: ToolCall, name: str) -> int:
     if not call.given.has("force"):
-        raise _danger("commit", "overwrites", "cluster", name)
+        raise _force_required("commit", "overwrites", "cluster", name)
     content = _content(name)
     active = _active()
     section = "" if call.given.has("all") else "configuration"
@@ -207,7 +207,7 @@ def _commit(call: ToolCall, name: str) -> int:
 
 def _delete(call: ToolCall, name: str) -> int:
     if not call.given.has("force"):
-        raise _danger("delete", "removes", "shadow file", name)
+        raise _force_required("delete", "removes", "shadow file", name)
     try:
         shadow_path(name).unlink(missing_ok=True)
     except OSError as error:
@@ -218,7 +218,7 @@ def _delete(call: ToolCall, name: str) -> int:
     return exit_codes.OK
 
 
-def _begin(call: ToolCall, name: str, *, switch: bool) -> int:
+def _activate(call: ToolCall, name: str, *, switch: bool) -> int:
     """Start a shell that uses the shadow CIB and return its exit status, or print how to select the shadow CIB."""
     if not call.given.has("batch") and not call.as_xml and sys.stdin.isatty():
         return _shell(call, name)
@@ -233,7 +233,7 @@ def _shell(call: ToolCall, name: str) -> int:
     shell = os.environ.get("SHELL") or "/bin/sh"
     # Skip the start-up files, which would overwrite the shadow prompt.
     options = ["--norc", "--noprofile"] if os.path.basename(shell) == "bash" else []
-    call.say(f"This shell works on the shadow configuration {name}; leave it with Ctrl+D\n")
+    call.print_text(f"This shell works on the shadow configuration {name}; leave it with Ctrl+D\n")
     sys.stdout.flush()
     environment = {**os.environ, "CIB_shadow": name, "PS1": f"shadow[{name}] # "}
     try:
@@ -245,7 +245,7 @@ def _shell(call: ToolCall, name: str) -> int:
 def _instruct(call: ToolCall, text: str) -> None:
     if call.as_xml:
         call.root.add("instruction", text)
-    call.say(f"{text}\n")
+    call.print_text(f"{text}\n")
 
 
 # --- the active CIB and the copies
@@ -298,7 +298,7 @@ def _refuse_existing(call: ToolCall, name: str) -> None:
         raise Failure(exit_codes.CANNOT_CREATE, text)
 
 
-def _danger(command: str, does: str, victim: str, name: str) -> Failure:
+def _force_required(command: str, does: str, victim: str, name: str) -> Failure:
     """Return the error for a destructive command that was given without --force."""
     what = "active cluster configuration" if victim == "cluster" else f"specified {victim}"
     lines = [f"The {command} command {does} the {what}."]

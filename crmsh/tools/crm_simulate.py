@@ -28,11 +28,11 @@ from manage.simulation.status_document import write_changes
 from manage.simulation.summary import summarize
 from manage.simulation.text import TextWriter
 from manage.simulation.xml_output import XmlWriter
-from manage.status.reader import outline_of
-from pengine.collector import paused_collector
+from manage.status.reader import simulation_status
+from pengine.collector import paused_gc
 from pengine.document.state import ClusterState
 from pengine.graph import Graph
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.simulation.carry_out import simulate
@@ -114,17 +114,17 @@ def main(argv: list[str] | None = None) -> int:
 
 def _answer(call: ToolCall) -> int:
     arguments = Arguments(call.given)
-    call.pass_over([] if arguments.explain else call.given.words)
-    _tell(call, arguments.unread)
+    call.warn_ignored([] if arguments.explain else call.given.words)
+    _report_warnings(call, arguments.unread)
     writer = _writer(call, arguments)
     if arguments.profile:
         writer.timings(profile(arguments.profile, arguments.repeat))
         return _finish(writer, exit_codes.OK)
     store = _place_to_write_back(arguments)
     root, warnings = read_document(name_of(arguments.source), read(arguments.source))
-    _tell(call, warnings)
+    _report_warnings(call, warnings)
     try:
-        with paused_collector():
+        with paused_gc():
             code = _Simulation(call, arguments, writer, root).run()
     except CibError as error:
         raise Failure(error.rc, f"{arguments.source or 'the document'}: {error}") from error
@@ -162,7 +162,7 @@ def _finish(writer: TextWriter | XmlWriter, code: int) -> int:
     return code
 
 
-def _tell(call: ToolCall, sentences: list[str]) -> None:
+def _report_warnings(call: ToolCall, sentences: list[str]) -> None:
     """Report warnings on standard error, or in the error list of the XML output."""
     if call.as_xml:
         call.errors += sentences
@@ -187,7 +187,7 @@ class _Simulation:
         """Run the simulation, write all output except the final CIB, and return the exit status."""
         arguments, writer = self._arguments, self._writer
         writer.clock(self._clock)
-        writer.current_status(outline_of(self._root, self._cluster), self._details())
+        writer.current_status(simulation_status(self._root, self._cluster), self._details())
         self._change(self._root)
         if not arguments.decide:
             return exit_codes.OK
@@ -208,7 +208,7 @@ class _Simulation:
     def _read(self) -> ClusterState:
         arguments = self._arguments
         as_run = arguments.as_pacekeeper or (arguments.source == LIVE and is_of_pacekeeper(self._root))
-        return unpack_element(self._root, zone_here(), as_run=as_run)
+        return unpack_element(self._root, process_zone(), as_run=as_run)
 
     def _cluster_of(self, state: ClusterState) -> Cluster:
         return read_cluster(state, self._now, sanitized=True)
@@ -224,7 +224,7 @@ class _Simulation:
         done, problems = inject(document, self._cluster, injections)
         self._writer.modifications(injections, done)
         self._writer.clock(self._clock)
-        _tell(self._call, problems)
+        _report_warnings(self._call, problems)
         self._cluster = self._cluster_of(self._read())
 
     def _simulate(self, graph: Graph) -> int:
@@ -235,10 +235,10 @@ class _Simulation:
         if _keeps_document(self._call, self._arguments):
             write_changes(self._root, simulation.changes)
             details = self._details()
-        self._writer.revised_status(outline_of(self._root, self._cluster_of(simulation.state)), details)
+        self._writer.revised_status(simulation_status(self._root, self._cluster_of(simulation.state)), details)
         if simulation.complete:
             return exit_codes.OK
-        _tell(self._call, ["Transition failed: terminated", "An invalid transition was produced"])
+        _report_warnings(self._call, ["Transition failed: terminated", "An invalid transition was produced"])
         return exit_codes.ERROR
 
     def _details(self) -> Details | None:

@@ -8,13 +8,13 @@ from cib.tree.xml import Element, MalformedXml, children, descendants, new_eleme
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
 from ipc import exit_codes
-from manage.actions.tickets import change_ticket, forget_ticket
+from manage.actions.tickets import change_ticket, delete_ticket_state
 from manage.backend import Backend
 from manage.ground.envelope import XmlTag
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option, Parsed, UsageError
 from manage.ground.packing import read_file
-from manage.status.blocks import when
+from manage.status.blocks import format_timestamp
 from manage.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
 
 _Q, _C, _A, _O = "Queries", "Commands", "Advanced options", "Additional options"
@@ -99,8 +99,8 @@ def _list(call: ToolCall, root: Element) -> int:
         return exit_codes.OK
     order = [key for key, _ in call.given.given if key in ("info", "details", "raw")]
     for ticket in wanted:
-        call.say(ticket.id if order[-1] == "raw" else _ticket_line(ticket, details=order[-1] == "details"))
-        call.say("\n")
+        call.print_text(ticket.id if order[-1] == "raw" else _ticket_line(ticket, details=order[-1] == "details"))
+        call.print_text("\n")
     return exit_codes.OK
 
 
@@ -110,12 +110,12 @@ def _ticket_line(ticket: TicketAttributes, *, details: bool) -> str:
         listed = (f"{name}={_shown(name, value, ticket)}" for name, value in ticket.attributes.items())
         return f"{text}\t({', '.join(listed)})"
     if ticket.last_granted is not None:
-        text += f' last-granted="{when(ticket.last_granted)}"'
+        text += f' last-granted="{format_timestamp(ticket.last_granted)}"'
     return text
 
 
 def _shown(name: str, value: str, ticket: TicketAttributes) -> str:
-    return when(ticket.last_granted) if name == LAST_GRANTED and ticket.last_granted is not None else value
+    return format_timestamp(ticket.last_granted) if name == LAST_GRANTED and ticket.last_granted is not None else value
 
 
 def _ticket_tag(holder: XmlTag, ticket: TicketAttributes) -> None:
@@ -141,7 +141,7 @@ def _show_state(call: ToolCall, root: Element) -> int:
     if not name:
         shown = new_element("tickets")
         shown.extend(found)
-    call.say(f"State XML:\n\n{to_text(shown)}")
+    call.print_text(f"State XML:\n\n{to_text(shown)}")
     return exit_codes.OK
 
 
@@ -156,7 +156,7 @@ def _show_constraints(call: ToolCall, root: Element) -> int:
     if len(found) > 1:
         shown = new_element("xpath-query")
         shown.extend(found)
-    call.say(f"Constraints XML:\n\n{to_text(shown)}")
+    call.print_text(f"Constraints XML:\n\n{to_text(shown)}")
     return exit_codes.OK
 
 
@@ -199,7 +199,7 @@ def _show_attribute(call: ToolCall, root: Element) -> int:
         return exit_codes.NO_SUCH
     if call.as_xml:
         call.root.add("tickets").add("ticket", id=name).add("attribute", name=attribute, value=value)
-    call.say(f"{value}\n")
+    call.print_text(f"{value}\n")
     return exit_codes.OK
 
 
@@ -208,8 +208,8 @@ def _show_attribute(call: ToolCall, root: Element) -> int:
 
 def _clean_up(call: ToolCall, backend: Backend) -> int:
     name = _named(call.given)
-    forget_ticket(backend, _read(backend, call.given), name, force=call.given.has("force"))
-    call.say(f"Cleaned up {name}\n")
+    delete_ticket_state(backend, _read(backend, call.given), name, force=call.given.has("force"))
+    call.print_text(f"Cleaned up {name}\n")
     return exit_codes.OK
 
 

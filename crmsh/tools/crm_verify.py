@@ -13,12 +13,12 @@ from manage.backend import Backend
 from manage.configuration.classic_reports import classic_lines
 from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.verify import verify_cib
-from manage.configuration.verify_file import ATTENTION, further_reports
+from manage.configuration.verify_file import FAILING_WARNINGS, further_reports
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option
 from manage.ground.packing import read_file
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 TOOL = Tool(
     "crm_verify",
@@ -46,9 +46,9 @@ def main(argv: list[str] | None = None) -> int:
 def _answer(call: ToolCall) -> int:
     source, data, backend = _source(call)
     if not call.as_xml:
-        call.pass_over(call.given.words)
+        call.warn_ignored(call.given.words)
     if call.given.has("save-xml"):
-        write_whole(call.given.get("save-xml"), data, 0o600)
+        write_atomically(call.given.get("save-xml"), data, 0o600)
     verbose = call.given.has("verbose")
     reports = verify_cib(data, source)
     reports += further_reports(data, reports)
@@ -59,7 +59,7 @@ def _answer(call: ToolCall) -> int:
         copy = WorkingCopy(Document.from_bytes(data).root, with_status=False)
         reports += check_resources(copy, backend, whole=True) + missing_monitors(copy, whole=True)
     invalid = any(report.severity == "error" for report in reports)
-    grave = [report for report in reports if report.severity == "error" or report.code in ATTENTION]
+    grave = [report for report in reports if report.severity == "error" or report.code in FAILING_WARNINGS]
     if call.as_xml:
         call.errors = _for_programs(grave, invalid=invalid, is_malformed=is_malformed)
     elif not call.given.has("quiet"):

@@ -41,7 +41,7 @@ def _answer(call: ToolCall) -> int:
     if given.has("nodes"):
         # The node types may be given as a separate argument, as in `-N cluster`.
         return _nodes(call, given.get("nodes") or next(iter(given.words), ""))
-    call.pass_over(given.words)
+    call.warn_ignored(given.words)
     if not any(given.has(key) for key in ("dc-lookup", "status", "health", "pacemakerd")):
         raise UsageError("Must specify a command option: -D, -S NODE, -N or -P")
     timeout_s = seconds(given.get("timeout"), "--timeout", bare_ms=True) if given.has("timeout") else 0
@@ -49,7 +49,7 @@ def _answer(call: ToolCall) -> int:
     if given.has("pacemakerd"):
         if call.as_xml:
             call.root.add("pacemakerd", sys_from="pacemakerd", state="running")
-        call.say(
+        call.print_text(
             "running\n" if given.has("quiet") else f"Status of pacemakerd: 'Pacemaker is running' ({state.node})\n"
         )
         return exit_codes.OK
@@ -58,7 +58,7 @@ def _answer(call: ToolCall) -> int:
             raise Failure(exit_codes.NO_DC, "DC not yet elected")
         if call.as_xml:
             call.root.add("dc", node_name=state.dc)
-        call.say(f"{state.dc}\n" if given.has("quiet") else f"Designated Controller is: {state.dc}\n")
+        call.print_text(f"{state.dc}\n" if given.has("quiet") else f"Designated Controller is: {state.dc}\n")
         return exit_codes.OK
     name = given.get("status") if given.has("status") else state.dc
     if not name:
@@ -73,7 +73,7 @@ def _answer(call: ToolCall) -> int:
         condition = "S_IDLE" if state.idle else "S_POLICY_ENGINE"
     if call.as_xml:
         call.root.add("crmd", node_name=name, state=condition, result="ok")
-    call.say(f"{condition}\n" if given.has("quiet") else f"Controller on {name} in state {condition}: ok\n")
+    call.print_text(f"{condition}\n" if given.has("quiet") else f"Controller on {name} in state {condition}: ok\n")
     return exit_codes.OK
 
 

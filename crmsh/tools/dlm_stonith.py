@@ -15,7 +15,7 @@ import syslog
 import time
 from typing import Literal
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.client import Client, ClientError
@@ -51,7 +51,7 @@ NOTICED_S = 5.0
 """How long to wait for the cluster to detect the failure itself."""
 BEGUN_S = 60.0
 """How long to wait for the cluster's own fencing, whose delays decide which side survives a partition."""
-_LOOK_S = 0.2
+_POLL_S = 0.2
 _INPUT_MAX = 65536
 _DIGITS_MAX = 20
 
@@ -69,7 +69,7 @@ def _answer(call: ToolCall) -> int:
     failed_at = _number(given["fail_time"], "the time of the failure") if "fail_time" in given else int(time.time()) + 1
     try:
         client = open_backend().client()
-        _see_fenced(client, _name_of(node), failed_at)
+        _ensure_fenced(client, _name_of(node), failed_at)
     except (ClientError, Failure) as error:
         syslog.openlog(TOOL.name, syslog.LOG_PID, syslog.LOG_DAEMON)
         syslog.syslog(syslog.LOG_ERR, f"the locks of node {node} stay blocked: {error.text}")
@@ -99,7 +99,7 @@ def _name_of(node: int) -> str:
     raise Failure(exit_codes.NO_SUCH, f"no node of corosync.conf has the id {node}")
 
 
-def _see_fenced(client: Client, name: str, failed_at: int) -> None:
+def _ensure_fenced(client: Client, name: str, failed_at: int) -> None:
     """Wait until the node has been fenced after `failed_at`, requesting it if needed. Raise ClientError on failure."""
     begun = time.monotonic()
     refusal: ClientError | None = None
@@ -110,12 +110,12 @@ def _see_fenced(client: Client, name: str, failed_at: int) -> None:
         waited = time.monotonic() - begun
         is_under_way = any(not each.state.is_over and each.action != "on" for each in known.records)
         if is_under_way or waited < NOTICED_S or (waited < BEGUN_S and refusal is None and _will_fence(client, name)):
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
         elif refusal is not None:
             raise refusal
         elif not _has_changed(client, name, known):
             try:
-                client.fence(name, *_way(Document.from_bytes(client.query())))
+                client.fence(name, *_action_and_timeout(Document.from_bytes(client.query())))
             except ClientError as error:  # if the target was the DC, the reply is lost
                 refusal, begun = error, time.monotonic()
             else:
@@ -138,10 +138,10 @@ def _will_fence(client: Client, name: str) -> bool:
     return any(node.name == name and node.unclean for node in read_status(client.query()).nodes)
 
 
-def _way(document: Document) -> tuple[Literal["off", "reboot"], int]:
+def _action_and_timeout(document: Document) -> tuple[Literal["off", "reboot"], int]:
     """Return the cluster's fencing action and timeout. Using them lets the fencer merge this request with its own."""
     options = cluster_options(document)
-    is_reboot = OptionsInForce(options.values).word("fencing-action") == "reboot"
+    is_reboot = EffectiveOptions(options.values).word("fencing-action") == "reboot"
     return "reboot" if is_reboot else "off", options.stonith_timeout_ms
 
 

@@ -6,7 +6,7 @@ import sys
 from contextlib import suppress
 
 from host.joining import service
-from host.joining.node_removal import leave_for_good
+from host.joining.node_removal import leave_cluster
 from ipc.directories import NodeDirectories
 from manage.ground.failure import Failure
 
@@ -17,7 +17,7 @@ def main() -> int:
     with suppress(Failure):
         service.enable(wanted=False)
     try:
-        leave_for_good(NodeDirectories.from_environment())
+        leave_cluster(NodeDirectories.from_environment())
     except (Failure, OSError) as error:
         details = error.details if isinstance(error, Failure) else ()
         sys.stderr.write(

@@ -65,7 +65,7 @@ def _move(call: ToolCall, change: Move, *, is_told: bool) -> int:
     here = own_name(backend)
     edit(backend, lambda copy: change(copy, SHARES[words[0]], here))
     if is_told:
-        call.say(f"{time.strftime('%b %d %H:%M:%S')} Going standby [{words[0]}].\n")
+        call.print_text(f"{time.strftime('%b %d %H:%M:%S')} Going standby [{words[0]}].\n")
     return exit_codes.OK
 
 

@@ -14,9 +14,9 @@ from cib.values.date_forms import (
     SECONDS,
     WEEK,
     duration_text,
+    format_instant,
     parse_duration,
     parse_period,
-    written,
 )
 from cib.values.dates import add_duration, parse_moment
 from cib.values.scalars import ValueFormatError
@@ -24,7 +24,7 @@ from crmsh.caller.frame import Tool, ToolCall, run
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 _C, _M = "Commands", "Output modifiers"
 TOOL = Tool(
@@ -55,28 +55,28 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _answer(call: ToolCall) -> int:
-    given, now, zone = call.given, int(time.time()), zone_here()
+    given, now, zone = call.given, int(time.time()), process_zone()
     form = next((form for option, form in _FORMS if given.has(option)), CALENDAR)
 
     def shown(moment: tuple[int, tzinfo], *, local: bool = False) -> str:
-        return written(moment[0], moment[1] if local or given.has("local") else UTC, form)
+        return format_instant(moment[0], moment[1] if local or given.has("local") else UTC, form)
 
     moment = _moment(call, zone, now)
     if moment is not None:
         title = "Date" if given.has("date") else "Current date/time"
-        _tell(call, "date", title, shown(moment))
+        _print_value(call, "date", title, shown(moment))
     if given.has("duration"):
         text = given.get("duration")
         try:
             duration = parse_duration(text)
         except ValueFormatError as error:
             raise _invalid(call, "duration", text, error) from None
-        _tell(call, "duration", "Duration", duration_text(duration))
+        _print_value(call, "duration", "Duration", duration_text(duration))
     if given.has("period"):
-        _tell_period(call, given.get("period"), zone, now, shown)
+        _print_period(call, given.get("period"), zone, now, shown)
     if moment is not None and given.has("duration"):
         moment = (add_duration(moment[0], duration, moment[1]), moment[1])
-        _tell(call, "duration_ends", "Duration ends at", shown(moment, local=True))
+        _print_value(call, "duration_ends", "Duration ends at", shown(moment, local=True))
     if moment is not None and given.has("expected") and given.get("expected") != shown(moment):
         return exit_codes.ERROR
     return exit_codes.OK
@@ -94,7 +94,7 @@ def _moment(call: ToolCall, zone: tzinfo, now: int) -> tuple[int, tzinfo] | None
         raise _invalid(call, "date/time", text, error) from None
 
 
-def _tell_period(call: ToolCall, text: str, zone: tzinfo, now: int, shown: Shown) -> None:
+def _print_period(call: ToolCall, text: str, zone: tzinfo, now: int, shown: Shown) -> None:
     try:
         start, end = parse_period(text, zone, now)
     except ValueFormatError as error:
@@ -104,13 +104,13 @@ def _tell_period(call: ToolCall, text: str, zone: tzinfo, now: int, shown: Shown
         period = call.root.add("period")
         period.add("start", shown(start))
         period.add("end", shown(end))
-    call.say(f"Period: {shown(start)} to {shown(end)}\n")
+    call.print_text(f"Period: {shown(start)} to {shown(end)}\n")
 
 
-def _tell(call: ToolCall, element: str, title: str, text: str) -> None:
+def _print_value(call: ToolCall, element: str, title: str, text: str) -> None:
     if call.as_xml:
         call.root.add(element, text)
-    call.say(f"{title}: {text}\n")
+    call.print_text(f"{title}: {text}\n")
 
 
 def _invalid(call: ToolCall, kind: str, text: str, error: ValueFormatError) -> Failure:

@@ -11,29 +11,29 @@ import sys
 from typing import cast
 
 from host.joining.invitation import Kind
-from host.joining.listener import hold_open
+from host.joining.listener import serve_invitation
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure, in_words
+from manage.ground.failure import Failure, format_os_error
 
 
 def main(arguments: list[str]) -> int:
     """Wait until a node has joined or the invitation has expired, and return the exit code."""
     name, kind = "".join(arguments[1:2]), cast(Kind, "".join(arguments[2:3]) or "member")
     try:
-        hold_open(NodeDirectories.from_environment(), float(arguments[0]), name, _let_go, kind)
+        serve_invitation(NodeDirectories.from_environment(), float(arguments[0]), name, _announce_and_detach, kind)
     except Failure as error:
         sys.stderr.write(f"{error.text}\n")
         return error.rc
     except OSError as error:
         sys.stderr.write(
-            f"{in_words(error)}{': root privileges are required' if isinstance(error, PermissionError) else ''}\n"
+            f"{format_os_error(error)}{': root privileges are required' if isinstance(error, PermissionError) else ''}\n"
         )
         return exit_codes.ERROR
     return 0
 
 
-def _let_go(port: int, token: str) -> None:
+def _announce_and_detach(port: int, token: str) -> None:
     """Print the port and token, then detach from the caller's standard streams."""
     sys.stdout.write(f"{port} {token}\n")
     sys.stdout.flush()

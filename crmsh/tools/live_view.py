@@ -20,7 +20,7 @@ from crmd.client import ClientError, WatchEvent
 from crmd.messages import CibChanged, CibContent, ClusterState
 from ipc import exit_codes
 from manage.backend import Backend
-from manage.status.live_parts import LiveParts, fencing_views
+from manage.status.live_parts import ControllerStatus, fencing_views
 
 REDRAW_EVERY_S = 0.1
 """The minimum time between redraws, which batches bursts of changes."""
@@ -30,7 +30,7 @@ QUIET_TICK_S = 5.0
 """The redraw interval while the cluster is idle. The advancing clock shows that the view has not hung."""
 USUAL_COLUMNS, USUAL_ROWS = 80, 24
 """The size assumed for a terminal that does not report one."""
-Render = Callable[[bytes, "LiveParts | None"], str]
+Render = Callable[[bytes, "ControllerStatus | None"], str]
 
 
 class WatchedDocument:
@@ -41,7 +41,7 @@ class WatchedDocument:
         self.advice: list[str] = []
         self.stale = True
 
-    def take(self, event: WatchEvent) -> None:
+    def apply_event(self, event: WatchEvent) -> None:
         """Apply an event from the CIB subscription."""
         match event:
             case CibContent():
@@ -80,7 +80,7 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
         try:
             for event in backend.client().watch():
                 with lock:
-                    document.take(event)
+                    document.apply_event(event)
                 changed.set()
         except ClientError as error:
             ended.append(error)
@@ -91,7 +91,7 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
         changed.set()
 
     try:
-        with _new_sizes(changed.set), _keys(leave):
+        with _on_resize(changed.set), _on_quit_key(leave):
             threading.Thread(target=follow, daemon=True).start()
             under_way, fencing = False, []
             while True:
@@ -107,7 +107,7 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
                 if news:
                     fencing = fencing_views(backend.client().fence_history())
                 under_way = b'op-status="-1"' in data or any(not record.state.is_over for record in fencing)
-                draw(render(data, LiveParts(advice, fencing)), out)
+                draw(render(data, ControllerStatus(advice, fencing)), out)
                 left.wait(REDRAW_EVERY_S)
     except KeyboardInterrupt:
         return exit_codes.OK
@@ -117,7 +117,7 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
 
 
 @contextmanager
-def _new_sizes(tell: Callable[[], None]) -> Iterator[None]:
+def _on_resize(tell: Callable[[], None]) -> Iterator[None]:
     """Call `tell` whenever the terminal is resized.
 
     A thread waits for SIGWINCH, because a handler would interrupt the main thread at any point. Start other threads
@@ -138,7 +138,7 @@ def _new_sizes(tell: Callable[[], None]) -> Iterator[None]:
 
 
 @contextmanager
-def _keys(leave: Callable[[], None]) -> Iterator[None]:
+def _on_quit_key(leave: Callable[[], None]) -> Iterator[None]:
     """Call `leave` when the user presses q. The terminal is in cbreak mode meanwhile."""
     if not sys.stdin.isatty():
         yield

@@ -14,7 +14,7 @@ from cib.tree.xml import Element
 _MEMBER, _ONLINE = "in_ccm", "crmd"
 
 
-def put_words(answer: Element) -> None:
+def convert_timestamps(answer: Element) -> None:
     """Replace membership timestamps with the legacy values.
 
     A pending node keeps its timestamp, because the scheduler needs it if the output is used as its input.
@@ -27,7 +27,7 @@ def put_words(answer: Element) -> None:
             state.set(_ONLINE, "offline" if online == "0" else "online")
 
 
-def is_about_words(asked: Request) -> bool:
+def needs_conversion(asked: Request) -> bool:
     """Return whether a query's XPath may refer to `in_ccm` or `crmd`, and so must run on a converted document."""
     return _MEMBER in asked.xpath or f"@{_ONLINE}" in asked.xpath
 
@@ -35,5 +35,5 @@ def is_about_words(asked: Request) -> bool:
 def search(data: bytes, asked: Request) -> bytes:
     """Run a query on the whole CIB after converting its timestamps. Raise CibError on failure."""
     document = Document.from_bytes(data, "the CIB")
-    put_words(document.root)
+    convert_timestamps(document.root)
     return query(document, asked)

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import msgspec
 
-from crmd.incidents.last_drill import drilled_in
+from crmd.incidents.last_drill import decode_drill_result
 from ipc.directories import NodeDirectories
 from manage.backend import LiveBackend, own_name
 from manage.drill.evidence import gather
-from manage.drill.worsening import Night, kept_versions
+from manage.drill.worsening import NightlyDrill, archived_versions
 from manage.ground.failure import Failure
 
 SECONDS_MAX = 1900
@@ -26,10 +26,10 @@ def main() -> int:
     signal.alarm(SECONDS_MAX)
     with suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")  # be the OOM killer's first choice
-    before, backend = drilled_in(sys.stdin.buffer.read()), LiveBackend()
+    before, backend = decode_drill_result(sys.stdin.buffer.read()), LiveBackend()
     try:
-        night = Night(backend.parsed(), gather(backend), int(time.time()))
-        drilled = night.compared(before, own_name(backend), kept_versions(NodeDirectories.from_environment().cib))
+        night = NightlyDrill(backend.parsed(), gather(backend), int(time.time()))
+        drilled = night.compared(before, own_name(backend), archived_versions(NodeDirectories.from_environment().cib))
     except Failure as error:
         sys.stderr.write(f"{error.text}\n")
         return error.rc

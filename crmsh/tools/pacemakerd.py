@@ -36,7 +36,7 @@ def main(argv: list[str] | None = None) -> int:
 
 def _answer(call: ToolCall) -> int:
     if call.given.has("features"):
-        call.say(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
+        call.print_text(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
     elif call.given.has("shutdown"):
         need_own_process()  # the pre-forked workers stop with the node
         open_backend().client()  # fail if the cluster is not running or a CIB file is selected

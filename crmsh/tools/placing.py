@@ -61,16 +61,16 @@ def main_uninstall(argv: list[str] | None = None) -> int:
 
 def main_place(argv: list[str] | None = None) -> int:
     """Run `pacekeeper place`."""
-    return run(PLACE, argv, lambda call: _tell(call, machine.claim, "file was moved aside"))
+    return run(PLACE, argv, lambda call: _apply_and_report(call, machine.claim, "file was moved aside"))
 
 
 def main_take_back(argv: list[str] | None = None) -> int:
     """Run `pacekeeper take-back`."""
-    return run(TAKE_BACK, argv, lambda call: _tell(call, machine.release, "file was restored"))
+    return run(TAKE_BACK, argv, lambda call: _apply_and_report(call, machine.release, "file was restored"))
 
 
 def _install(call: ToolCall) -> int:
-    call.say("".join(f"{line}\n" for line in machine.install()))
+    call.print_text("".join(f"{line}\n" for line in machine.install()))
     return exit_codes.OK
 
 
@@ -94,6 +94,6 @@ def _stop_all() -> None:
         service.run_program(["systemctl", "disable", "--now", *beside])
 
 
-def _tell(call: ToolCall, change: Callable[[], list[Path]], what: str) -> int:
-    call.say("".join(f"{path}: the other package's {what}\n" for path in change()))
+def _apply_and_report(call: ToolCall, change: Callable[[], list[Path]], what: str) -> int:
+    call.print_text("".join(f"{path}: the other package's {what}\n" for path in change()))
     return exit_codes.OK

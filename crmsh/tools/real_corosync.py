@@ -9,7 +9,7 @@ from crmsh.caller.frame import need_own_process
 from host.corosync import here
 
 
-def hand_over(name: str, argv: list[str] | None) -> None:
+def exec_real_tool(name: str, argv: list[str] | None) -> None:
     """Replace this process with Corosync's program `name`. Return if the cluster does not use Corosync."""
     if here.is_engine() and (program := here.real_program(name)) is not None:
         need_own_process()

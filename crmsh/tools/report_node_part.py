@@ -26,12 +26,12 @@ from manage.backend import Backend, BackendError
 from manage.comparison import configuration_text
 from manage.ground.failure import Failure
 from manage.ground.packing import packed
-from manage.history.kept_inputs import kept_inputs
+from manage.history.kept_inputs import saved_inputs
 from manage.history.log_files import lines_between
 from manage.history.source import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
 from manage.report.masking import Masking
 from manage.report.request import ReportRequest
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 SYSTEM_LOGS = ("/var/log/syslog", "/var/log/messages")
 COMMANDS = ("uptime", "ip -brief address", "df -h", "free -m", "ps -eo pid,ppid,etime,rss,comm")
@@ -40,7 +40,7 @@ OF_COROSYNC = ("corosync -v", "corosync-cfgtool -n", "corosync-quorumtool -s", "
 COMMAND_S_MAX = 20
 
 
-class NodePart:
+class NodeCollector:
     """Writes this node's report files to a directory. `problems` describes the items that are missing."""
 
     def __init__(self, into: Path, request: ReportRequest, backend: Backend, directories: NodeDirectories) -> None:
@@ -67,7 +67,7 @@ class NodePart:
         if here.is_engine():
             self._corosync()
         self._write("versions.txt", _versions())
-        self._write("system.txt", "".join(self._masking.text(_said(command)) for command in COMMANDS))
+        self._write("system.txt", "".join(self._masking.text(_command_output(command)) for command in COMMANDS))
         if self._request.messages:
             self._system_log()
 
@@ -78,7 +78,7 @@ class NodePart:
         if not path.is_file():
             self.problems.append(f"there is no log {path}: specify the log file with -l")
             return
-        self._lines(name, lambda: lines_between(path, self._request.since, self._request.until, zone_here()))
+        self._lines(name, lambda: lines_between(path, self._request.since, self._request.until, process_zone()))
 
     def _lines(self, name: str, lines: Callable[[], Iterator[tuple[float, str]]]) -> None:
         try:
@@ -94,7 +94,7 @@ class NodePart:
         kept = self._directories.state / INPUTS
         (self._into / INPUTS).mkdir(exist_ok=True)
         try:
-            for each in kept_inputs(kept, "", self._request.since, self._request.until):
+            for each in saved_inputs(kept, "", self._request.since, self._request.until):
                 target = self._into / INPUTS / f"{each.name}.bz2"
                 target.write_bytes(packed(self._masking.document(each.read()), target.name))
                 os.utime(target, (each.at, max(each.at, int(each.path.stat().st_mtime))))
@@ -126,12 +126,12 @@ class NodePart:
                 self.problems.append(f"there is no configuration: {missing}")
                 return
         else:
-            self._tell("crm_mon.txt", lambda: status_text(backend))
+            self._write_generated("crm_mon.txt", lambda: status_text(backend))
             with suppress(MalformedXml):
                 data = to_text(parse_xml(data)).encode()  # grep, diff and crmsh's history read it by lines
         data = self._masking.document(data)
         (self._into / "cib.xml").write_bytes(data)
-        self._tell("configuration.txt", lambda: configuration_text(data))
+        self._write_generated("configuration.txt", lambda: configuration_text(data))
 
     def _earlier_versions(self) -> None:
         """Copy the archived configurations from the time range, and the last one before it."""
@@ -150,7 +150,7 @@ class NodePart:
         except OSError as error:
             self.problems.append(f"not all earlier versions of the configuration could be read: {error.strerror}")
 
-    def _tell(self, name: str, text: Callable[[], str]) -> None:
+    def _write_generated(self, name: str, text: Callable[[], str]) -> None:
         try:
             self._write(name, text())
         except Failure as error:
@@ -168,8 +168,8 @@ class NodePart:
 
     def _corosync(self) -> None:
         """Collect corosync.conf, Corosync's link and quorum status, and its log. Its key is never included."""
-        self._tell("corosync.conf", lambda: self._masking.corosync_conf(readable(here.read_text())))
-        self._write("corosync.txt", "".join(map(_said, OF_COROSYNC)))
+        self._write_generated("corosync.conf", lambda: self._masking.corosync_conf(readable(here.read_text())))
+        self._write("corosync.txt", "".join(map(_command_output, OF_COROSYNC)))
         with suppress(Failure):  # already reported above
             if log := here.read_root().get("logging.logfile"):
                 self._log(Path(log), "corosync.log")
@@ -178,7 +178,7 @@ class NodePart:
         since, until = self._request.since, self._request.until
         path = next((Path(name) for name in SYSTEM_LOGS if os.access(name, os.R_OK)), None)
         if path is not None:
-            self._lines("messages.txt", lambda: lines_between(path, since, until, zone_here()))
+            self._lines("messages.txt", lambda: lines_between(path, since, until, process_zone()))
             return
         command = ["journalctl", "--quiet", "--no-pager", "-o", "short-iso", f"--since=@{since}", f"--until=@{until}"]
         try:
@@ -204,7 +204,7 @@ def _versions() -> str:
     return "\n".join(lines)
 
 
-def _said(command: str) -> str:
+def _command_output(command: str) -> str:
     """Run a command and return its output, headed by the command line."""
     try:
         done = subprocess.run(

@@ -6,12 +6,12 @@ import os
 import sys
 
 from crmsh.caller.frame import ToolCall
-from crmsh.caller.opening import refuse_beside_the_node
+from crmsh.caller.opening import reject_on_trial_copy
 from ipc import exit_codes
 from lrmd.exit_words import CODE_WORDS
 from lrmd.messages import AgentName, Operation, OperationStatus
-from manage.agents.agent_process import Answered, ask_agent
-from manage.agents.by_hand import TIMEOUT_MS, UNNAMED, operation_of, tell_result
+from manage.agents.agent_process import LocalAgentResult, run_agent_locally
+from manage.agents.by_hand import TIMEOUT_MS, UNNAMED, format_operation_result, operation_of
 from manage.backend import Backend
 from manage.ground.durations import seconds
 from manage.ground.failure import Failure
@@ -29,19 +29,19 @@ ACTIONS = {
 }
 """The agent action of each option."""
 _MAKES_ACTIVE = ("start", "promote")
-_ONLY_LOOK = ("validate-all", "monitor")
+_READ_ONLY_ACTIONS = ("validate-all", "monitor")
 _STATUS_WORDS = {OperationStatus.DONE: "complete", OperationStatus.TIMEOUT: "Timed Out"}
 
 
-def by_hand(call: ToolCall, backend: Backend) -> int:
+def run_agent_action(call: ToolCall, backend: Backend) -> int:
     """Run the requested agent action and return the agent's exit code. Raise Failure or UsageError on error."""
     given = call.given
     option = next(name for name in ACTIONS if given.has(name))
     overrides = named_values([*given.words, *(value for key, value in given.given if key == "option")])
     limit_ms = int(seconds(given.get("timeout"), "--timeout") * 1000) if given.has("timeout") else 0
     if given.has("resource"):
-        if ACTIONS[option] not in _ONLY_LOOK and not given.has("force"):
-            refuse_beside_the_node(backend, f"--{option} without --force")
+        if ACTIONS[option] not in _READ_ONLY_ACTIONS and not given.has("force"):
+            reject_on_trial_copy(backend, f"--{option} without --force")
         operation = operation_of(backend.read(), given.get("resource"), ACTIONS[option], os.uname().nodename, limit_ms)
         if operation.action in _MAKES_ACTIVE and not given.has("force"):
             _refuse_active(backend.read(), given.get("resource"), operation.action)
@@ -54,11 +54,11 @@ def by_hand(call: ToolCall, backend: Backend) -> int:
             provider = find_agent(given.get("agent")).provider
         agent = AgentName(given.get("class"), provider, given.get("agent"))
         operation = Operation(UNNAMED, agent, ACTIONS[option], 0, limit_ms or TIMEOUT_MS, overrides)
-    ran = ask_agent(operation)
+    ran = run_agent_locally(operation)
     if call.as_xml:
         _add(call, option, operation, ran, overrides if given.has("resource") else {})
     else:
-        sys.stdout.write(f"{tell_result(option, operation, ran)}\n{ran.out}{ran.err}")
+        sys.stdout.write(f"{format_operation_result(option, operation, ran)}\n{ran.out}{ran.err}")
     if ran.code:
         last = f"crm_resource: Error performing operation: {exit_codes.text_of(ran.code)}"
         return call.fail(ran.code, (last,)) if not call.as_xml else _ended(call, ran.code, last)
@@ -85,7 +85,7 @@ def _refuse_active(data: bytes, name: str, action: str) -> None:
         )
 
 
-def _add(call: ToolCall, option: str, operation: Operation, ran: Answered, overrides: dict[str, str]) -> None:
+def _add(call: ToolCall, option: str, operation: Operation, ran: LocalAgentResult, overrides: dict[str, str]) -> None:
     agent = operation.agent
     action = call.root.add(
         "resource-agent-action", action=option, class_=agent.standard, type=agent.type,

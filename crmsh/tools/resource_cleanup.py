@@ -11,8 +11,8 @@ from crmsh.caller.frame import ToolCall
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
 from manage.actions.editing import ActionError, read_copy
-from manage.actions.leftovers import clean_up, known_node, resources_left
-from manage.actions.parameters import found_resource
+from manage.actions.leftovers import clean_up, known_node, resources_in_status
+from manage.actions.parameters import find_resource_for_tool
 from manage.backend import Backend
 from manage.configuration.working_copy import WorkingCopy
 
@@ -36,7 +36,7 @@ def cleanup(call: ToolCall, backend: Backend) -> int:
         told = cleaned_up(element, [node] if node else copy.all_node_names())
     elif not resource:
         told = [f"Cleaned up all resources on {node or 'all nodes'}"]
-    if element is None and resources_left(copy) - set(copy.names("primitive")):
+    if element is None and resources_in_status(copy) - set(copy.names("primitive")):
         told.append(done.text)  # the result for orphaned resources
     call.inform("".join(f"{line}\n" for line in told))
     return exit_codes.OK
@@ -60,8 +60,8 @@ def cleaned_up(resource: Element, nodes: list[str]) -> list[str]:
 def check_known(copy: WorkingCopy, name: str) -> Element | None:
     """Return the named resource, or None if it is an orphan with remaining history. Raise ActionError if unknown."""
     try:
-        return found_resource(copy, name)
+        return find_resource_for_tool(copy, name)
     except ActionError:
-        if name.partition(":")[0] in resources_left(copy):
+        if name.partition(":")[0] in resources_in_status(copy):
             return None
         raise

@@ -9,12 +9,12 @@ from cib.document import Document
 from crmsh.caller.frame import ToolCall
 from ipc import exit_codes
 from manage.backend import Backend
-from manage.status.blocks import when
+from manage.status.blocks import format_timestamp
 from manage.status.model import ResourceView
 from manage.status.reader import read_status
 from manage.status.result_words import status_text
 from pengine.document.state import HistoryEntry
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.status.history_order import active_range, sort_entries
 from pengine.unpack import unpack
 
@@ -31,7 +31,7 @@ def _recorded(
     """
     document = Document.of(data)
     views = {p.id: p for r in read_status(data).resources for p in r.primitives()}
-    for state in unpack(document, zone_here()).node_status:
+    for state in unpack(document, process_zone()).node_status:
         name = state.name or state.id or ""
         for history in state.resources:
             if (node and name != node) or (resource and history.id != resource):
@@ -55,7 +55,7 @@ def _times(data: Document | bytes) -> dict[tuple[str, str], str]:
     return found
 
 
-def _word(entry: HistoryEntry) -> str:
+def _status_label(entry: HistoryEntry) -> str:
     status = status_text(entry.status or 0)
     return {"complete": "Done", "pending": "Pending"}.get(status, status)
 
@@ -69,10 +69,10 @@ def operation_lines(
     for where, name, key, view, entry in _recorded(data, resource, node, everything):
         head = f"{view.id}\t({view.agent}):\t {view.role}" if view else name
         rc = entry.rc if entry.rc is not None else _PENDING
-        since = f", last-rc-change='{when(entry.last_change)}'" if entry.last_change else ""
+        since = f", last-rc-change='{format_timestamp(entry.last_change)}'" if entry.last_change else ""
         took = times.get((where, entry.id)) or "0"
         lines.append(
-            f"{head}: {key} (node={where}, call={entry.call_id}, rc={rc}{since}, exec={took}ms): {_word(entry)}"
+            f"{head}: {key} (node={where}, call={entry.call_id}, rc={rc}{since}, exec={took}ms): {_status_label(entry)}"
         )
     return lines
 
@@ -94,9 +94,9 @@ def history(call: ToolCall, backend: Backend) -> int:
         standard, _, rest = view.agent.partition(":") if view else ("", "", "")
         listed.add(
             "operation", op=key, node=where, call=entry.call_id,
-            rc=entry.rc if entry.rc is not None else _PENDING, status=_word(entry), rsc=name if view else None,
+            rc=entry.rc if entry.rc is not None else _PENDING, status=_status_label(entry), rsc=name if view else None,
             agent=f"{standard}{':' if ':' in rest else '::'}{rest}" if view else None,
-            last__rc__change=when(entry.last_change) if entry.last_change else None,
+            last__rc__change=format_timestamp(entry.last_change) if entry.last_change else None,
             exec__time=(times.get((where, entry.id)) or "0") if entry.last_change else None,
         )  # fmt: skip
     return exit_codes.OK

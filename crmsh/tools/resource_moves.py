@@ -10,8 +10,8 @@ from crmsh.caller.frame import ToolCall
 from crmsh.caller.messages import write_message
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.move_constraints import ban, clear, for_the_whole, lifetime_end, node_of, prefer
-from manage.actions.parameters import found_resource
+from manage.actions.move_constraints import ban, clear, lifetime_end, node_of, parent_scope_notice, prefer
+from manage.actions.parameters import find_resource_for_tool
 from manage.backend import Backend
 from manage.configuration.nesting import Nesting
 from manage.configuration.working_copy import WorkingCopy
@@ -42,7 +42,7 @@ def _role(call: ToolCall, copy: WorkingCopy, name: str) -> str:
 def _subject(call: ToolCall, backend: Backend) -> tuple[str, list[str]]:
     """Return the resource id and the nodes that it runs on. Raise ActionError for an unknown resource or node."""
     copy, node = read_copy(backend), call.given.get("node")
-    name = found_resource(copy, call.given.get("resource")).get("id", "")
+    name = find_resource_for_tool(copy, call.given.get("resource")).get("id", "")
     if node and copy.find_node(node) is None and node not in copy.all_node_names():
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
     return name, placed_on(copy.cib, name)
@@ -58,12 +58,12 @@ def move(call: ToolCall, backend: Backend) -> int:
         raise ActionError(exit_codes.EXISTS, f"{name} is already active on {node}")
     end = _end(call)
     edit(backend, lambda copy: prefer(copy, name, node, _role(call, copy, name), end), call.given.has("force"))
-    _tell_of_the_whole(call, backend, name)
+    _note_parent_affected(call, backend, name)
     return exit_codes.OK
 
 
-def _tell_of_the_whole(call: ToolCall, backend: Backend, name: str) -> None:
-    if not call.given.has("quiet") and (sentence := for_the_whole(read_copy(backend), name)):
+def _note_parent_affected(call: ToolCall, backend: Backend, name: str) -> None:
+    if not call.given.has("quiet") and (sentence := parent_scope_notice(read_copy(backend), name)):
         write_message(sys.stderr, "INFO", sentence)
 
 
@@ -80,7 +80,7 @@ def ban_resource(call: ToolCall, backend: Backend) -> int:
     identifier = edit(
         backend, lambda copy: ban(copy, name, node, _role(call, copy, name), end), call.given.has("force")
     )
-    _tell_of_the_whole(call, backend, name)
+    _note_parent_affected(call, backend, name)
     if not call.given.has("quiet"):
         call.inform(
             f"WARNING: Creating rsc_location constraint '{identifier}' with a score of -INFINITY for resource {name} "
@@ -100,7 +100,7 @@ def clear_resource(call: ToolCall, backend: Backend) -> int:
         if call.given.has("expired"):
             removed.extend(_clear_expired(copy, call.given.get("resource"), call.given.get("node")))
         else:
-            name = found_resource(copy, call.given.get("resource")).get("id", "")
+            name = find_resource_for_tool(copy, call.given.get("resource")).get("id", "")
             removed.extend(clear(copy, name, call.given.get("node")))
 
     edit(backend, change, call.given.has("force"))
@@ -115,7 +115,7 @@ def _clear_expired(copy: WorkingCopy, resource: str, node: str) -> list[str]:
         for element in children(section) if section.tag == "constraints" else []:
             if not element.get("id", "").startswith(("cli-prefer-", "cli-ban-")):
                 continue
-            if resource and element.get("rsc") not in (resource, Nesting.of(copy.root).nameable(resource)):
+            if resource and element.get("rsc") not in (resource, Nesting.of(copy.root).constraint_target(resource)):
                 continue
             if node and node_of(element) != node:
                 continue

@@ -14,7 +14,7 @@ from manage.actions.parameters import (
     Written,
     delete_parameter,
     find_resource,
-    found_resource,
+    find_resource_for_tool,
     get_parameter,
     set_parameter,
 )
@@ -23,8 +23,8 @@ from manage.configuration.references import constraints_of
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.options import UsageError
-from pengine.bounds import BeyondBoundsError
-from pengine.local_zone import zone_here
+from pengine.bounds import SchedulerLimitError
+from pengine.local_zone import process_zone
 from pengine.run.resources import evaluate_for, parameters_on
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
@@ -42,7 +42,7 @@ def _tag(call: ToolCall) -> str:
 def get_value(call: ToolCall, backend: Backend) -> int:
     """Print a resource's parameter or attribute. Raise ActionError if it is not set."""
     given, copy = call.given, read_copy(backend)
-    name, element = given.get("get-parameter"), found_resource(copy, given.get("resource"))
+    name, element = given.get("get-parameter"), find_resource_for_tool(copy, given.get("resource"))
     value = element.get(name) if given.has("element") else _value(call, copy, element, name)
     if value is None:
         text = f"Attribute '{name}' not found for '{element.get('id')}'"
@@ -51,15 +51,15 @@ def get_value(call: ToolCall, backend: Backend) -> int:
         # XML attributes are optional, so a missing one is only a warning.
         call.warn(text)
         return exit_codes.OK
-    tell_value(call, name, value)
+    print_value(call, name, value)
     return exit_codes.OK
 
 
-def tell_value(call: ToolCall, name: str, value: str) -> None:
+def print_value(call: ToolCall, name: str, value: str) -> None:
     """Print the result of --get-parameter."""
     if call.as_xml:
         call.root.add("list", name="attributes", count=1).add("item", value, name=name)
-    call.say(f"{value}\n")
+    call.print_text(f"{value}\n")
 
 
 def _value(call: ToolCall, copy: WorkingCopy, element: Element, name: str) -> str | None:
@@ -70,17 +70,17 @@ def _value(call: ToolCall, copy: WorkingCopy, element: Element, name: str) -> st
         own = get_parameter(source, tag, name, set_id, pair_id)
     if set_id or pair_id or tag == "utilization" or (tag == "instance_attributes" and own is not None):
         return own
-    values = _as_decided(copy, (call.given.get("resource"), element.get("id", ""), f"{element.get('id')}:0"), tag)
+    values = _effective_values(copy, (call.given.get("resource"), element.get("id", ""), f"{element.get('id')}:0"), tag)
     return own if values is None else values.get(name)
 
 
-def _as_decided(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str, str] | None:
+def _effective_values(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str, str] | None:
     """Return the values that the scheduler computes for the first resource in `names`, or None, as for a template."""
     # Omit the status, which is most of the CIB: agents run this query in every monitor.
     document = Document(without_status(copy.cib))
     try:
-        cluster = read_cluster(unpack(document, zone_here()), int(time.time()))
-    except BeyondBoundsError:
+        cluster = read_cluster(unpack(document, process_zone()), int(time.time()))
+    except SchedulerLimitError:
         return None
     resource = next((cluster.by_id[each] for each in names if each in cluster.by_id), None)
     if resource is None:
@@ -103,7 +103,7 @@ def set_value(call: ToolCall, backend: Backend) -> int:
     written: list[Written] = []
 
     def change(copy: WorkingCopy) -> None:
-        element = found_resource(copy, call.given.get("resource"))
+        element = find_resource_for_tool(copy, call.given.get("resource"))
         if call.given.has("element"):
             copy.document.set_attribute(element, name, value)
             call.inform(f"Set attribute: name={name} value={value}\n")
@@ -118,11 +118,11 @@ def set_value(call: ToolCall, backend: Backend) -> int:
 
     edit(backend, change, call.given.has("force"))
     if call.as_xml and written:
-        _tell_written(call, read_copy(backend), written)
+        _add_written_xml(call, read_copy(backend), written)
     return exit_codes.OK
 
 
-def _tell_written(call: ToolCall, copy: WorkingCopy, written: list[Written]) -> None:
+def _add_written_xml(call: ToolCall, copy: WorkingCopy, written: list[Written]) -> None:
     below = call.root.add("resource-settings")
     for done in written:
         resource = below.add(str(find_resource(copy, done.resource).tag), id=done.resource)
@@ -135,7 +135,7 @@ def delete_value(call: ToolCall, backend: Backend) -> int:
     name = call.given.get("delete-parameter")
 
     def change(copy: WorkingCopy) -> None:
-        element = found_resource(copy, call.given.get("resource"))
+        element = find_resource_for_tool(copy, call.given.get("resource"))
         if call.given.has("element"):
             copy.document.remove_attribute(element, name)
             call.inform(f"Deleted attribute: {name}\n")
@@ -160,7 +160,7 @@ def _targets(call: ToolCall, copy: WorkingCopy, element: Element, name: str, wha
     """
     given = call.given
     if not given.has("force") and not given.has("nvpair"):
-        _tell_duplicates(call, element, name)
+        _report_duplicates(call, element, name)
     if not given.has("meta") or given.has("force"):
         return [element]
     chosen = _holders(call, element, name, what)
@@ -169,7 +169,7 @@ def _targets(call: ToolCall, copy: WorkingCopy, element: Element, name: str, wha
     return chosen
 
 
-def _tell_duplicates(call: ToolCall, element: Element, name: str) -> None:
+def _report_duplicates(call: ToolCall, element: Element, name: str) -> None:
     top = element
     while (parent := parent_of(top)) is not None and parent.tag in RESOURCES:
         top = parent

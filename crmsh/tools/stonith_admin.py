@@ -14,13 +14,13 @@ from ipc import exit_codes
 from manage.actions.device_queries import query_devices
 from manage.actions.editing import read_copy
 from manage.actions.fencing_now import request_fencing
-from manage.agents.metadata import agent_types, as_device, ask_fence_agent
+from manage.agents.metadata import agent_types, as_device, run_fence_agent
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.ground.durations import seconds
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.options import OPTIONAL, REQUIRED, Option, UsageError, named_values
-from manage.status.blocks import when
+from manage.status.blocks import format_timestamp
 from manage.status.fencing_text import fencing_line
 from manage.status.live_parts import fencing_views
 from manage.status.model import FencingView
@@ -150,7 +150,7 @@ def _fence(call: ToolCall, key: str) -> int:
             record.action == action and record.state.succeeded and record.completed_at >= since
             for record in client.fence_history(target)
         ):
-            call.say(f"{target} was fenced ({action}) less than {given.get('tolerance')} ago\n")
+            call.print_text(f"{target} was fenced ({action}) less than {given.get('tolerance')} ago\n")
             return exit_codes.OK
     request_fencing(client, target, action, timeout_ms)
     return exit_codes.OK
@@ -163,8 +163,8 @@ def _list_names(call: ToolCall, names: list[str], what: str = "fence device") ->
         for name in names:
             listed.add("item", name)
     for name in names:
-        call.say(f"{name}\n")
-    call.say(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
+        call.print_text(f"{name}\n")
+    call.print_text(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
     return exit_codes.OK
 
 
@@ -210,28 +210,28 @@ def _agent(call: ToolCall, name: str) -> str:
 
 
 def _metadata(call: ToolCall, agent: str) -> int:
-    done = ask_fence_agent(agent, "metadata", {})
+    done = run_fence_agent(agent, "metadata", {})
     if done.code or not done.out:
         raise Failure(exit_codes.ERROR, f"the agent {agent} returned no metadata: {done.err.strip()}")
     text = as_device(done.out.encode()).decode()
     if call.as_xml:
         call.root.add("metadata").raw = text
-    call.say(text)
+    call.print_text(text)
     return exit_codes.OK
 
 
 def _validate(call: ToolCall, agent: str) -> int:
-    done = ask_fence_agent(agent, "validate-all", named_values(call.given.all("option")))
+    done = run_fence_agent(agent, "validate-all", named_values(call.given.all("option")))
     if call.as_xml:
         checked = call.root.add("validate", agent=agent, class_="stonith", valid=not done.code)
         said = checked.add("command", code=done.code)
         for source, text in (("stdout", done.out), ("stderr", done.err)):
             if text:
                 said.add("output", source=source).raw = text
-    call.say(done.out)
+    call.print_text(done.out)
     if done.err and not call.as_xml:
         sys.stderr.write(done.err)
-    call.say(f"Validation of {agent} {'failed' if done.code else 'succeeded'}\n")
+    call.print_text(f"Validation of {agent} {'failed' if done.code else 'succeeded'}\n")
     return exit_codes.ERROR if done.code else exit_codes.OK
 
 
@@ -243,7 +243,7 @@ def _clean_up(call: ToolCall) -> int:
     target = _node(call, "history") if call.given.has("history") else ""
     target = "" if target in ("*", "all") else target
     if not call.given.has("quiet"):
-        call.say(f"cleaning up fencing-history{f' for node {target}' if target else ''}\n")
+        call.print_text(f"cleaning up fencing-history{f' for node {target}' if target else ''}\n")
     left = open_backend().client().clean_fence_history(target)
     if any(record.state.is_over for record in left):
         raise Failure(
@@ -263,9 +263,9 @@ def _history(call: ToolCall) -> int:
         _history_xml(call, target, records)
     for record in records:
         device = f", device={record.device}" if record.device and given.has("verbose") else ""
-        call.say(f"{fencing_line(record)}{device}\n")
+        call.print_text(f"{fencing_line(record)}{device}\n")
     if not given.has("quiet"):
-        call.say(f"{len(records) or 'No'} event{'' if len(records) == 1 else 's'} found\n")
+        call.print_text(f"{len(records) or 'No'} event{'' if len(records) == 1 else 's'} found\n")
     return exit_codes.OK
 
 
@@ -273,12 +273,12 @@ def _last_fenced(call: ToolCall, target: str, records: list[FencingView]) -> Non
     """Print Pacemaker's sentence, which crmsh's crash_test parses."""
     if not records:
         if not call.given.has("quiet"):
-            call.say(f"Node {target} has never been fenced\n")
+            call.print_text(f"Node {target} has never been fenced\n")
         return
     if call.as_xml:
-        call.root.add("last-fenced", target=records[0].target, when=when(records[0].when))
+        call.root.add("last-fenced", target=records[0].target, when=format_timestamp(records[0].when))
     if not call.given.has("quiet"):
-        call.say(f"Node {records[0].target} last fenced at: {time.ctime(records[0].when)}\n")
+        call.print_text(f"Node {records[0].target} last fenced at: {time.ctime(records[0].when)}\n")
 
 
 def _history_xml(call: ToolCall, target: str, records: list[FencingView]) -> None:
@@ -287,7 +287,7 @@ def _history_xml(call: ToolCall, target: str, records: list[FencingView]) -> Non
         below.add(
             "fence_event", action=record.action, target=record.target, client=record.client,
             origin=record.origin, status=record.state.value, extended__status=record.state.value,
-            delegate=record.executed_by or None, completed=when(record.when) if record.when else None,
+            delegate=record.executed_by or None, completed=format_timestamp(record.when) if record.when else None,
         )  # fmt: skip
 
 

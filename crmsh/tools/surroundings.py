@@ -7,7 +7,7 @@ import sys
 
 import msgspec
 
-from host.health.surroundings import look_around
+from host.health.surroundings import inspect_local_node
 from manage.backend import LiveBackend, own_name
 
 SECONDS_MAX = 20
@@ -18,7 +18,7 @@ def main() -> None:
     """Run the checks. Each result is flushed immediately, so that it survives a later timeout."""
     signal.alarm(SECONDS_MAX)
     backend = LiveBackend()
-    for sight in look_around(backend.read, own_name(backend)):
+    for sight in inspect_local_node(backend.read, own_name(backend)):
         sys.stdout.buffer.write(msgspec.json.encode(sight) + b"\n")
         sys.stdout.buffer.flush()
 

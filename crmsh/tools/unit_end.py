@@ -9,9 +9,9 @@ from host.placing import unit_ends
 def main(unit: str) -> None:
     """Propagate a unit's stop to the other unit. An error from systemd is logged but does not fail the unit."""
     if unit == unit_ends.PACEMAKER:
-        refusal = unit_ends.pacemaker_ends()
+        refusal = unit_ends.on_pacemaker_stop()
     else:
-        refusal = unit_ends.node_ends(ended_well=os.environ.get("SERVICE_RESULT") == "success")
+        refusal = unit_ends.on_node_stop(ended_well=os.environ.get("SERVICE_RESULT") == "success")
     if refusal:
         sys.stderr.write(f"{refusal}\n")
 

@@ -7,12 +7,12 @@ import sys
 from importlib import import_module
 from typing import NoReturn
 
-from crmsh.caller.frame import leave
-from host.commands import COMMANDS, ON_THIS_MACHINE, TOOLS
+from crmsh.caller.frame import exit_quickly
+from host.commands import COMMANDS, HOST_COMMANDS, TOOLS
 from ipc import exit_codes
 from ipc.version import VERSION
 
-GARBAGE = 50_000
+GC_THRESHOLD = 50_000
 """The garbage collection threshold. Most commands exit before they reach it."""
 _OVERVIEW = """\
 pacekeeper - run a command of the Pacekeeper cluster manager
@@ -47,20 +47,20 @@ def main() -> NoReturn:
     sys.argv = sys.argv[1:]
     if sys.argv[:1] in (["--help"], ["-h"], ["help"], ["--version"]):
         sys.stdout.write(f"Pacekeeper {VERSION}\n" if sys.argv[0] == "--version" else overview())
-        leave(exit_codes.OK)
-    known = COMMANDS | ON_THIS_MACHINE
+        exit_quickly(exit_codes.OK)
+    known = COMMANDS | HOST_COMMANDS
     if not sys.argv or sys.argv[0] not in known:
         wrong = f"unknown command '{sys.argv[0]}'" if sys.argv else "a command is missing"
         sys.stderr.write(f"pacekeeper: {wrong}: run 'pacekeeper --help' to list the commands\n")
-        leave(exit_codes.USAGE)
-    be_known_as(sys.argv[0])
+        exit_quickly(exit_codes.USAGE)
+    set_process_name(sys.argv[0])
     if sys.argv[0] in TOOLS or sys.argv[0] == "crm":
-        gc.set_threshold(GARBAGE)
+        gc.set_threshold(GC_THRESHOLD)
     module, _, function = known[sys.argv[0]].partition(":")
-    leave(getattr(import_module(module), function)())
+    exit_quickly(getattr(import_module(module), function)())
 
 
-def be_known_as(name: str) -> None:
+def set_process_name(name: str) -> None:
     """Set the process name, which appears in `ps` and in the controller's record of who changed the CIB."""
     try:
         with open("/proc/self/comm", "wb", buffering=0) as known_as:

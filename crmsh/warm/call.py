@@ -19,8 +19,8 @@ from contextlib import suppress
 from typing import TextIO
 
 from crmsh.caller import frame
-from crmsh.warm.alone import be_known_as
-from crmsh.warm.likeness import Likeness, NotAlike
+from crmsh.warm.alone import set_process_name
+from crmsh.warm.likeness import IncompatibleCaller, ProcessAttributes
 
 Main = Callable[[], int]
 """A tool's main function. It finds its arguments in `sys.argv`."""
@@ -29,7 +29,7 @@ GREETING = b"?"
 RESULT = struct.Struct("i")
 BY_YOURSELF = -1
 """The reply that tells the launcher to run the tool itself. The worker has done nothing."""
-PATIENCE_S = 2.0
+REQUEST_TIMEOUT_S = 2.0
 """How long to wait for a launcher's request."""
 _HEAD = struct.Struct("3I")
 """The request header: size of the strings, number of arguments (the rest is the environment), and umask."""
@@ -51,15 +51,15 @@ class LaunchedCall:
         self.mask, self.descriptors = mask, descriptors
 
 
-def carry_out(
-    connection: socket.socket, tools: Mapping[str, Main], likeness: Likeness, taken: Callable[[], object]
+def handle_call(
+    connection: socket.socket, tools: Mapping[str, Main], likeness: ProcessAttributes, taken: Callable[[], object]
 ) -> None:
     """Run one call and exit, after calling `taken` to mark this worker as busy.
 
     Return instead if the call is declined without changing this process. Raise OSError if the launcher has
     disconnected.
     """
-    connection.settimeout(PATIENCE_S)
+    connection.settimeout(REQUEST_TIMEOUT_S)
     connection.sendall(GREETING)
     request = _receive(connection)
     connection.settimeout(None)
@@ -67,23 +67,23 @@ def carry_out(
         caller = likeness.caller(connection)
         errors = _error_handler(request.environment)
         if request.arguments[0] not in tools:
-            raise NotAlike
-    except NotAlike:
+            raise IncompatibleCaller
+    except IncompatibleCaller:
         for descriptor in request.descriptors:
             os.close(descriptor)
         connection.sendall(RESULT.pack(BY_YOURSELF))
         return
     taken()
     try:
-        likeness.take_over(caller)
-        _become(request, errors)
+        likeness.adopt(caller)
+        _adopt_environment(request, errors)
         _watch(connection)
         code = _run(tools[request.arguments[0]])
-    except NotAlike:
-        let_go()
+    except IncompatibleCaller:
+        release_streams()
         connection.sendall(RESULT.pack(BY_YOURSELF))
     else:
-        let_go()
+        release_streams()
         _close_all_but(connection.fileno())
         _watch(None)
         connection.sendall(RESULT.pack(code))
@@ -107,14 +107,14 @@ def _receive(connection: socket.socket) -> LaunchedCall:
     return LaunchedCall(b"".join(texts).split(b"\0")[:-1], argument_count, mask, _DESCRIPTORS.unpack(ancillary[0][2]))
 
 
-def _become(request: LaunchedCall, errors: str) -> None:
+def _adopt_environment(request: LaunchedCall, errors: str) -> None:
     """Adopt the launcher's streams, working directory, umask, environment and arguments."""
     _put_in_place(request.descriptors[:3])
     os.fchdir(request.descriptors[3])
     for descriptor in request.descriptors:
         os.close(descriptor)
     os.umask(request.mask)
-    be_known_as(request.arguments[0])
+    set_process_name(request.arguments[0])
     for name in [name for name in os.environb if name not in request.environment]:
         del os.environb[name]
     os.environb.update(request.environment)
@@ -125,7 +125,7 @@ def _become(request: LaunchedCall, errors: str) -> None:
     sys.stderr = _stream(2, "w", "backslashreplace", 1)
 
 
-def let_go() -> None:
+def release_streams() -> None:
     """Release the standard streams and the working directory. The caller may wait for EOF or unmount the directory."""
     os.chdir("/")
     nowhere = os.open("/dev/null", os.O_RDWR | os.O_CLOEXEC)
@@ -146,7 +146,7 @@ def _run(tool: Main) -> int:
     try:
         code = tool()
     except frame.OwnProcessNeeded:
-        raise NotAlike from None
+        raise IncompatibleCaller from None
     except SystemExit as ended:
         if isinstance(ended.code, str):
             sys.stderr.write(f"{ended.code}\n")
@@ -175,7 +175,7 @@ def _error_handler(environment: dict[bytes, bytes]) -> str:
     if locale in (b"C", b"POSIX"):
         return "surrogateescape"
     if locale.lower().replace(b"-", b"").partition(b".")[2] != b"utf8":
-        raise NotAlike
+        raise IncompatibleCaller
     return "surrogateescape" if locale.startswith(b"C.") else "strict"
 
 
@@ -202,13 +202,13 @@ def _watch(connection: socket.socket | None) -> None:
     global _watched
     _watched = connection
     if connection is not None:
-        signal.signal(signal.SIGIO, _heard)
+        signal.signal(signal.SIGIO, _forward_signals)
         fcntl.fcntl(connection.fileno(), fcntl.F_SETOWN, os.getpid())
         fcntl.fcntl(connection.fileno(), fcntl.F_SETFL, os.O_ASYNC)
-        _heard()  # handle signals that arrived earlier
+        _forward_signals()  # handle signals that arrived earlier
 
 
-def _heard(*_signal: object) -> None:
+def _forward_signals(*_signal: object) -> None:
     """Forward the launcher's signals to this process and its children."""
     if _watched is None:
         return

@@ -19,15 +19,15 @@ _FILES_MIN = 64
 """The lowest open-file limit that a worker can adopt. It has more files open than a new process."""
 
 
-class NotAlike(Exception):
+class IncompatibleCaller(Exception):
     """Raised when a worker cannot act for the caller, which must then run the tool itself."""
 
 
-class Likeness:
+class ProcessAttributes:
     """The workers' own process attributes, read once before forking and compared with each caller's."""
 
     def __init__(self) -> None:
-        self._view = _view(os.getpid())
+        self._view = _namespaces(os.getpid())
         self._rights, self._groups = _status(os.getpid())
         self._label = _label(os.getpid())
         self._limits = [resource.getrlimit(which) for which in _LIMITS]
@@ -43,24 +43,24 @@ class Likeness:
         data = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
         pid, user, _ = _CREDENTIALS.unpack(data)
         if user != os.geteuid():
-            raise NotAlike
+            raise IncompatibleCaller
         try:
-            if _view(pid) != self._view or _status(pid)[0] != self._rights or _label(pid) != self._label:
-                raise NotAlike
+            if _namespaces(pid) != self._view or _status(pid)[0] != self._rights or _label(pid) != self._label:
+                raise IncompatibleCaller
         except OSError:
-            raise NotAlike from None
+            raise IncompatibleCaller from None
         return int(pid)
 
-    def take_over(self, pid: int) -> None:
+    def adopt(self, pid: int) -> None:
         """Adopt the attributes that a child of the caller would inherit. Raise NotAlike if that is not permitted."""
         try:
-            self._take_over(pid)
+            self._adopt(pid)
         except (OSError, ValueError):
-            raise NotAlike from None
+            raise IncompatibleCaller from None
 
-    def _take_over(self, pid: int) -> None:
+    def _adopt(self, pid: int) -> None:
         if 0 <= resource.prlimit(pid, resource.RLIMIT_NOFILE)[0] < _FILES_MIN:
-            raise NotAlike
+            raise IncompatibleCaller
         groups = _status(pid)[1]
         if groups != self._groups:
             group, others = groups
@@ -89,7 +89,7 @@ def _set_limit(which: int, wanted: tuple[int, int], own: tuple[int, int]) -> Non
         resource.setrlimit(which, (wanted[0], own[1]))
 
 
-def _view(pid: int) -> list[str]:
+def _namespaces(pid: int) -> list[str]:
     return [os.readlink(f"/proc/{pid}/{name}") for name in _NAMESPACES]
 
 
@@ -119,7 +119,7 @@ def _status(pid: int) -> tuple[list[bytes], tuple[int, list[int]]]:
         if line.startswith(b"Gid:"):
             group, *rest = map(int, line.split()[1:])
             if rest != [group] * 3:
-                raise NotAlike
+                raise IncompatibleCaller
         elif line.startswith(b"Groups:"):
             others = [int(word) for word in line.split()[1:]]
     return [line for line in lines if line.startswith(_RIGHTS)], (group, others)

@@ -10,15 +10,15 @@ import struct
 from collections.abc import Callable
 from typing import NoReturn
 
-from crmsh.warm.call import let_go
+from crmsh.warm.call import release_streams
 
-CarryOut = Callable[[socket.socket, Callable[[], object]], None]
+CallHandler = Callable[[socket.socket, Callable[[], object]], None]
 """Handles a connection. If it accepts the call, it invokes the callback and never returns."""
 
 _PID = struct.Struct("i")
 
 
-def keep(listener: socket.socket, carry_out: CarryOut, ready: int, end: int) -> None:
+def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: int) -> None:
     """Keep `ready` idle workers until the descriptor `end` becomes readable."""
     taken, taker = os.pipe()
     end_of_all, lifeline = os.pipe()
@@ -51,11 +51,11 @@ def keep(listener: socket.socket, carry_out: CarryOut, ready: int, end: int) -> 
                 waiting.discard(pid)
 
 
-def _wait(listener: socket.socket, carry_out: CarryOut, end: int, taker: int) -> NoReturn:
+def _wait(listener: socket.socket, carry_out: CallHandler, end: int, taker: int) -> NoReturn:
     """Wait for a call in a forked worker, and exit afterwards."""
     try:
         os.setsid()
-        let_go()
+        release_streams()
         for number in (signal.SIGHUP, signal.SIGTERM):
             signal.signal(number, signal.SIG_DFL)
         signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -13,12 +13,12 @@ from collections.abc import Callable
 
 from crmsh.caller import frame
 from crmsh.warm import pool
-from crmsh.warm.call import Main, carry_out
-from crmsh.warm.likeness import Likeness
-from host.commands import CARRIED_OUT
+from crmsh.warm.call import Main, handle_call
+from crmsh.warm.likeness import ProcessAttributes
+from host.commands import WARM_TOOLS
 from ipc.directories import NodeDirectories
-from ipc.on_demand import load_what_was_put_off
-from ipc.ordinary import become_ordinary
+from ipc.on_demand import import_deferred_modules
+from ipc.ordinary import reset_priority
 from ipc.output import follow_rotation
 
 MODULES = (
@@ -30,7 +30,7 @@ READY = 4
 """The number of idle workers."""
 CALLERS_MAX = 128
 """The listen backlog."""
-GARBAGE = 50_000
+GC_THRESHOLD = 50_000
 """The garbage collection threshold."""
 
 
@@ -48,22 +48,22 @@ INSTALLED = _stamp()
 
 def main() -> None:
     """Serve tool calls until standard input is closed."""
-    become_ordinary()
+    reset_priority()
     os.chdir("/")
     os.umask(0o077)
     follow_rotation()
-    tools = load(CARRIED_OUT)
+    tools = load(WARM_TOOLS)
     for module in MODULES:
         importlib.import_module(module)
-    load_what_was_put_off()
+    import_deferred_modules()
     frame.is_shared = True
-    likeness = Likeness()
+    likeness = ProcessAttributes()
     gc.collect()
     gc.freeze()  # a collection in a fork would touch, and so copy, every page
-    gc.set_threshold(GARBAGE)
+    gc.set_threshold(GC_THRESHOLD)
 
     def take(connection: socket.socket, taken: Callable[[], object]) -> None:
-        carry_out(connection, tools if _stamp() == INSTALLED else {}, likeness, taken)
+        handle_call(connection, tools if _stamp() == INSTALLED else {}, likeness, taken)
 
     path = NodeDirectories.from_environment().tools_socket
     path.unlink(missing_ok=True)
@@ -72,7 +72,7 @@ def main() -> None:
     listener.listen(CALLERS_MAX)
     listener.setblocking(False)
     try:
-        pool.keep(listener, take, READY, end=0)
+        pool.run_pool(listener, take, READY, end=0)
     finally:
         path.unlink(missing_ok=True)
 

@@ -11,19 +11,19 @@ from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.links import Mcast
 from heartbeat.file_changes import Setting
 
-OF_STARTS = ("auto_failback", "wait_for_all")
+STARTUP_ONLY = ("auto_failback", "wait_for_all")
 """Directives that are used only at startup. A change to them never calls for restarting a running node."""
 
 
 def settings_of(running: HaConfig, file: HaConfig) -> tuple[Setting, ...]:
     """Return each cluster-wide setting with its active value and its value in the file."""
-    in_force, in_file = alike_values(running), alike_values(file)
+    in_force, in_file = cluster_wide_values(running), cluster_wide_values(file)
     return tuple(
-        Setting(name, value if name in OF_STARTS else in_force[name], value) for name, value in in_file.items()
+        Setting(name, value if name in STARTUP_ONLY else in_force[name], value) for name, value in in_file.items()
     )
 
 
-def alike_values(config: HaConfig) -> dict[str, str]:
+def cluster_wide_values(config: HaConfig) -> dict[str, str]:
     """Return the cluster-wide settings by directive, normalised so that equivalent values compare equal."""
     if config.engine == "corosync":
         return {

@@ -26,7 +26,7 @@ def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
     return b"".join(lines)
 
 
-def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
+def with_active_key(data: bytes, keys: AuthKeys, number: int) -> bytes:
     """Return the file content with key `number` as the active key. Raises CannotChange."""
     if number not in keys.keys:
         raise CannotChange(f"key {number} does not exist on this node")

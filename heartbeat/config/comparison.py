@@ -80,7 +80,7 @@ def _value(config: HaConfig, name: str) -> str:
     return f"{value}ms" if name in _TIMES else str(value)
 
 
-def worded(answer: FilesTaken) -> tuple[str, ...]:
+def describe_reload(answer: FilesTaken) -> tuple[str, ...]:
     """Return the lines that describe the result of a reload to the user."""
     if not answer.ok:
         return (*answer.problems, "nothing was changed: the node keeps its previous configuration")

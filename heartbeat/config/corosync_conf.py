@@ -17,7 +17,7 @@ REPEATED = frozenset({"node", "interface", "member", "logger_subsys", "logging_d
 """Sections in which each occurrence is a separate object. Other sections with the same name are merged."""
 _NAME = re.compile(r"[\w-]+", re.ASCII)
 _BLANKS = " \t\r\n\xa0"
-_MARK_OF_EDITORS = "\ufeff"
+_BYTE_ORDER_MARK = "\ufeff"
 
 
 class BadConf(ValueError):
@@ -95,7 +95,7 @@ def parse(text: str) -> Section:
         raise BadConf(f"the file is larger than {BYTES_MAX >> 20} MiB")
     if "\0" in text:
         raise BadConf("the file contains a NUL byte; save it as UTF-8", text.count("\n", 0, text.index("\0")) + 1)
-    within, lines = [Section("", 0)], _lines(text.removeprefix(_MARK_OF_EDITORS))
+    within, lines = [Section("", 0)], _lines(text.removeprefix(_BYTE_ORDER_MARK))
     for number, line in enumerate(lines, 1):
         words = line.strip(_BLANKS)
         if "\r" in words and len(lines) == 1:
@@ -130,7 +130,7 @@ def _opened(words: str, number: int, within: list[Section]) -> Section:
     return section
 
 
-def mark_of(root: Section) -> bytes:
+def config_digest(root: Section) -> bytes:
     """Return a digest of the configuration that ignores comments, layout and the order of values."""
 
     def said(section: Section) -> object:
@@ -159,21 +159,25 @@ def with_value(text: str, path: str, value: str, index: int | None = None) -> st
     if index is not None:
         return with_entry(text, sections[index], key, value)
     if not sections:
-        return with_value(_with_place(text, place), path, value)
+        return with_value(_with_parent_sections(text, place), path, value)
     if len(sections) > 1 and REPEATED & set(place.split(".")):
         raise BadConf(f"there are {len(sections)} {place} sections: add an index after the value, starting from 0")
     return with_entry(text, next((each for each in reversed(sections) if each.all(key)), sections[-1]), key, value)
 
 
-def _with_place(text: str, place: str) -> str:
+def _with_parent_sections(text: str, place: str) -> str:
     above, _, name = place.rpartition(".")
     outer = parse(text).below(above)
-    return with_section(text, outer[-1], name, {}) if outer else _with_place(_with_place(text, above), place)
+    return (
+        with_section(text, outer[-1], name, {})
+        if outer
+        else _with_parent_sections(_with_parent_sections(text, above), place)
+    )
 
 
 def with_entry(text: str, section: Section, key: str, value: str) -> str:
     """Return the text with an entry of `section` replaced, or appended if it is new. Raises BadConf."""
-    lines, said = _lines(text), _said(key, value)
+    lines, said = _lines(text), _format_entry(key, value)
     present = [entry for entry in section.entries if entry.key == key]
     for entry in present:
         old = lines[entry.line - 1]
@@ -192,7 +196,7 @@ def with_section(text: str, outer: Section, name: str, values: Mapping[str, str]
     lines = _lines(text)
     indent = _inner_indent(lines, outer)
     inner = indent + _step(lines)
-    new = [f"{indent}{name} {{", *(inner + _said(*each) for each in values.items()), f"{indent}}}"]
+    new = [f"{indent}{name} {{", *(inner + _format_entry(*each) for each in values.items()), f"{indent}}}"]
     alike = outer.below(name)
     behind = alike[-1].end if alike else outer.end - 1
     is_apart = not outer.name and behind and lines[behind - 1].strip()
@@ -212,7 +216,7 @@ def without_section(text: str, section: Section) -> str:
     return "".join((*lines[: section.line - 1], *lines[section.end :]))
 
 
-def _said(key: str, value: str) -> str:
+def _format_entry(key: str, value: str) -> str:
     line = f"{key}: {value}"
     if not value.strip() or not value.isprintable() or "{" in value:
         raise BadConf(f"invalid value {value[:80]!r} for {key}: expected one line of text without '{{'")

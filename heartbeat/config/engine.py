@@ -18,7 +18,7 @@ _STATE_FILE = "heartbeat.state"
 _BYTES_MAX = 64
 
 
-def kept_engine(state: Path) -> Engine:
+def recorded_engine(state: Path) -> Engine:
     """Return the recorded cluster stack, or "heartbeat" if there is no record, as with earlier versions.
 
     Raises OSError, or ValueError if the file's content is invalid.
@@ -35,7 +35,7 @@ def kept_engine(state: Path) -> Engine:
     raise ValueError(f"{path}: unknown cluster stack {word!r}; expected {' or '.join(ENGINES)}, as on the other nodes")
 
 
-def keep_engine(state: Path, engine: Engine) -> None:
+def record_engine(state: Path, engine: Engine) -> None:
     """Record the cluster stack that this node must use from now on. Raises OSError."""
     replace_file(state / FILE_NAME, f"{engine}\n".encode(), 0o644)
 
@@ -43,4 +43,4 @@ def keep_engine(state: Path, engine: Engine) -> None:
 def last_engine(state: Path) -> Engine | None:
     """Return the cluster stack that this node last used, or None if it has never run. Raises OSError or ValueError."""
     has_run = (state / FILE_NAME).exists() or (state / _STATE_FILE).exists()
-    return kept_engine(state) if has_run else None
+    return recorded_engine(state) if has_run else None

@@ -12,9 +12,16 @@ from pathlib import Path
 from typing import Literal
 
 from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport, StonithLine
-from heartbeat.config.ha_cf_directives import ACCEPTED, DIRECTIVES, OF_THE_RING, OF_VOTEQUORUM, UNSUPPORTED, HaCfSoFar
+from heartbeat.config.ha_cf_directives import (
+    ACCEPTED,
+    DIRECTIVES,
+    IGNORED_WITH_COROSYNC,
+    REJECTED_WITH_COROSYNC,
+    UNSUPPORTED,
+    HaCfDraft,
+)
 from heartbeat.config.ha_cf_values import BadValue
-from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterPlace, Link, Mcast, describe
+from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Link, Mcast, describe
 from heartbeat.messages import ClusterSettings, Engine
 from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import Timing
@@ -59,7 +66,7 @@ class HaConfig:
     """The TCP port for message streams. None selects the port number of each UDP link."""
     crmd_restart_bound: Milliseconds = CRMD_RESTART_BOUND_DEFAULT
     stop_grace: Milliseconds = STOP_GRACE_DEFAULT
-    arbiter: ArbiterPlace | None = None
+    arbiter: ArbiterAddress | None = None
     wait_for_all: bool = False
     no_facility: bool = False
     """Whether `logfacility none` disables the system log, even under systemd."""
@@ -147,7 +154,7 @@ class _Parser:
 
     path: Path
     problems: list[Problem] = field(default_factory=list)
-    draft: HaCfSoFar = field(default_factory=HaCfSoFar)
+    draft: HaCfDraft = field(default_factory=HaCfDraft)
 
     def report(
         self, severity: Severity, line: int, text: str, value: str = "", expected: str = "", column: int = 0
@@ -166,7 +173,7 @@ class _Parser:
         name = words[0].lower().replace("-", "_")
         directive = DIRECTIVES.get(name)
         if directive is None:
-            self._not_understood(number, words, name)
+            self._report_unused_directive(number, words, name)
             return
         if directive.once and name in self.draft.seen:
             text = f"{words[0]} is already set on line {self.draft.seen[name]}; the last value is used"
@@ -213,7 +220,7 @@ class _Parser:
         self.report("warning", number, f"{kept[0]}: ignoring the text after the value", annotation[0])
         return kept
 
-    def _not_understood(self, number: int, words: list[str], name: str) -> None:
+    def _report_unused_directive(self, number: int, words: list[str], name: str) -> None:
         if name in ACCEPTED:
             self.report("info", number, f"{words[0]} has no effect: {ACCEPTED[name]}")
         elif name in UNSUPPORTED:
@@ -231,7 +238,7 @@ class _Parser:
         if self.draft.engine == "corosync":
             self._check_for_corosync()
             return
-        self._take_case(local_node)
+        self._normalise_case(local_node)
         self._check_nodes(local_node)
         self._check_links()
         self._check_times()
@@ -242,15 +249,15 @@ class _Parser:
         """Report and discard the node, link, timeout and quorum directives that corosync.conf replaces."""
         draft = self.draft
         for name, line in draft.seen.items():
-            if name in OF_THE_RING:
-                self.report("info", line, f"{name} has no effect with engine corosync: {OF_THE_RING[name]}")
-            elif name in OF_VOTEQUORUM:
-                expected = f"{OF_VOTEQUORUM[name]} instead of this line"
+            if name in IGNORED_WITH_COROSYNC:
+                self.report("info", line, f"{name} has no effect with engine corosync: {IGNORED_WITH_COROSYNC[name]}")
+            elif name in REJECTED_WITH_COROSYNC:
+                expected = f"{REJECTED_WITH_COROSYNC[name]} instead of this line"
                 self.report("error", line, f"{name}: not supported with engine corosync", expected=expected)
         draft.nodes, draft.links = [], []
-        draft.durations = {name: value for name, value in draft.durations.items() if name not in OF_THE_RING}
+        draft.durations = {name: value for name, value in draft.durations.items() if name not in IGNORED_WITH_COROSYNC}
 
-    def _take_case(self, local_node: str) -> None:
+    def _normalise_case(self, local_node: str) -> None:
         """Convert node names to lower case, as classic Heartbeat does, if that makes the local node's name match."""
         draft = self.draft
         names = [name for name, _ in draft.nodes]

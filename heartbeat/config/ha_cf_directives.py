@@ -9,13 +9,13 @@ from heartbeat.config import ha_cf_values as values
 from heartbeat.config.classic_lines import StonithLine
 from heartbeat.config.engine import ENGINES
 from heartbeat.config.ha_cf_values import BadValue
-from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterPlace, Bcast, Link, Mcast, Ucast
+from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Bcast, Link, Mcast, Ucast
 from heartbeat.messages import Engine
 from ipc.units import Milliseconds
 
 
 @dataclass(slots=True)
-class HaCfSoFar:
+class HaCfDraft:
     """The values collected while parsing ha.cf."""
 
     seen: dict[str, int] = field(default_factory=dict)
@@ -34,14 +34,14 @@ class HaCfSoFar:
     auto_failback: Literal["on", "off", "legacy"] = "legacy"
     realtime: bool = True
     remote_commands: bool = True
-    arbiter: ArbiterPlace | None = None
+    arbiter: ArbiterAddress | None = None
     wait_for_all: bool = False
     waits_as_two: bool = False
     """Whether `wait_for_all` applies only to clusters of at most two nodes."""
     engine: Engine = "heartbeat"
 
 
-Take = Callable[[HaCfSoFar, int, list[str]], list[str]]
+DirectiveParser = Callable[[HaCfDraft, int, list[str]], list[str]]
 """A function that stores the values of one line in the draft and returns warnings. It may raise BadValue."""
 
 
@@ -51,7 +51,7 @@ class Directive:
 
     form: str
     """The syntax as shown in help and error messages."""
-    take: Take
+    take: DirectiveParser
     words_min: int = 1
     words_max: int = 1
     once: bool = True
@@ -60,8 +60,8 @@ class Directive:
     """Whether commas may separate the values, as in classic Heartbeat."""
 
 
-def _duration(at_least: int) -> Take:
-    def take(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _duration(at_least: int) -> DirectiveParser:
+    def take(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
         name = words[0].lower().replace("-", "_")
         draft.durations[name] = values.duration(words[1], at_least)
         return []
@@ -69,39 +69,39 @@ def _duration(at_least: int) -> Take:
     return take
 
 
-def _number(low: int, high: int) -> Take:
-    def take(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _number(low: int, high: int) -> DirectiveParser:
+    def take(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
         draft.numbers[words[0].lower()] = values.whole_number(words[1], low, high)
         return []
 
     return take
 
 
-def _path(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _path(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.words[words[0].lower()] = values.absolute_path(words[1])
     return []
 
 
-def _facility(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _facility(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.words["logfacility"] = values.facility(words[1])
     return []
 
 
-def _node(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _node(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.nodes += [(values.node_name(word), line) for word in words[1:]]
     return []
 
 
-def _port(draft: HaCfSoFar) -> int:
+def _port(draft: HaCfDraft) -> int:
     return draft.numbers.get("udpport", UDP_PORT_DEFAULT)
 
 
-def _bcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _bcast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.links += [(Bcast(values.device(word), _port(draft)), line) for word in words[1:]]
     return []
 
 
-def _udp(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _udp(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     """Parse a `udp` line. Invalid values cause only a warning, because earlier versions ignored the directive."""
     try:
         links = [Bcast(values.device(word), _port(draft)) for word in words[1:]]
@@ -125,22 +125,22 @@ def _mcast_of(words: list[str]) -> Mcast:
     )
 
 
-def _mcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _mcast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.links.append((_mcast_of(words), line))
     return []
 
 
-def _ucast_of(draft: HaCfSoFar, words: list[str]) -> Ucast:
+def _ucast_of(draft: HaCfDraft, words: list[str]) -> Ucast:
     device = values.device(words[1])
     return Ucast(device, values.host_on(words[2], device), _port(draft))
 
 
-def _ucast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _ucast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.links.append((_ucast_of(draft, words), line))
     return []
 
 
-def _of_ipv6(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _ipv6_link(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     """Parse a `ucast6` or `mcast6` line. Invalid values cause only a warning, because earlier versions ignored them."""
     name = words[0].lower()
     try:
@@ -152,7 +152,7 @@ def _of_ipv6(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _ucast6_of(draft: HaCfSoFar, words: list[str]) -> Ucast:
+def _ucast6_of(draft: HaCfDraft, words: list[str]) -> Ucast:
     if len(words) != 3:
         raise BadValue(" ".join(words[1:]), DIRECTIVES["ucast6"].form)
     link = _ucast_of(draft, words)
@@ -172,7 +172,7 @@ def _mcast6_of(words: list[str]) -> Mcast:
     return link
 
 
-def _auto_failback(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _auto_failback(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     if words[1].lower() == "legacy":
         draft.auto_failback = "legacy"
         return ["'auto_failback legacy' is treated as 'auto_failback on'"]
@@ -183,12 +183,12 @@ def _auto_failback(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _ping(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _ping(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.ping += [values.host_anywhere(word) for word in words[1:]]
     return []
 
 
-def _ping_group(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _ping_group(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     """Parse a `ping_group` line. Invalid values cause only a warning, because earlier versions ignored it."""
     warnings: list[str] = []
     for word in words[2:]:
@@ -199,13 +199,13 @@ def _ping_group(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     return warnings or ([] if words[2:] else ["ping_group: no address given; expected ping_group NAME ADDRESS..."])
 
 
-def _arbiter(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _arbiter(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     name = values.node_name(words[1])
-    draft.arbiter = ArbiterPlace(name, values.host_anywhere(words[-1]), _port(draft))
+    draft.arbiter = ArbiterAddress(name, values.host_anywhere(words[-1]), _port(draft))
     return []
 
 
-def _wait_for_all(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _wait_for_all(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.waits_as_two = words[1].lower() == "two"
     try:
         draft.wait_for_all = draft.waits_as_two or values.boolean(words[1])
@@ -214,13 +214,13 @@ def _wait_for_all(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _stonith(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _stonith(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     values.absolute_path(words[2])
     draft.stonith.append(StonithLine(line, ("stonith", *words[1:])))
     return []
 
 
-def _stonith_host(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _stonith_host(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     if words[1] != "*":
         try:
             values.node_name(words[1])
@@ -230,17 +230,17 @@ def _stonith_host(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _realtime(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _realtime(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.realtime = values.boolean(words[1])
     return []
 
 
-def _remote_commands(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _remote_commands(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.remote_commands = values.boolean(words[1])
     return []
 
 
-def _engine(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _engine(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     for engine in ENGINES:
         if words[1].lower() == engine:
             draft.engine = engine
@@ -264,8 +264,8 @@ DIRECTIVES: dict[str, Directive] = {
     "bcast": Directive("bcast DEVICE...", _bcast, words_max=MANY, once=False, has_commas=True),
     "mcast": Directive("mcast DEVICE GROUP PORT TTL LOOP", _mcast, 5, 5, once=False),
     "ucast": Directive("ucast DEVICE ADDRESS", _ucast, 2, 2, once=False),
-    "mcast6": Directive("mcast6 DEVICE GROUP PORT HOPS LOOP", _of_ipv6, 0, 1000, once=False),
-    "ucast6": Directive("ucast6 DEVICE ADDRESS", _of_ipv6, 0, 1000, once=False),
+    "mcast6": Directive("mcast6 DEVICE GROUP PORT HOPS LOOP", _ipv6_link, 0, 1000, once=False),
+    "ucast6": Directive("ucast6 DEVICE ADDRESS", _ipv6_link, 0, 1000, once=False),
     "auto_failback": Directive("auto_failback on|off|legacy", _auto_failback),
     "node": Directive("node NAME...", _node, words_max=MANY, once=False, has_commas=True),
     "ping": Directive("ping ADDRESS...", _ping, words_max=MANY, once=False, has_commas=True),
@@ -285,7 +285,7 @@ DIRECTIVES: dict[str, Directive] = {
 }
 """The supported directives. `arbiter`, `wait_for_all` and the last five do not exist in classic Heartbeat."""
 
-OF_THE_RING: dict[str, str] = {
+IGNORED_WITH_COROSYNC: dict[str, str] = {
     "node": "the nodelist section of corosync.conf defines the nodes",
     **dict.fromkeys(
         ("bcast", "udp", "mcast", "ucast", "mcast6", "ucast6"),
@@ -295,7 +295,7 @@ OF_THE_RING: dict[str, str] = {
 }
 """Directives that are ignored with `engine corosync`, with the reason. They may remain, to allow switching back."""
 
-OF_VOTEQUORUM: dict[str, str] = {
+REJECTED_WITH_COROSYNC: dict[str, str] = {
     "arbiter": "a quorum device in corosync.conf (corosync-qdevice(8))",
     "ping": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
     "ping_group": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",

@@ -3,9 +3,9 @@
 import re
 from collections.abc import Collection, Iterable, Mapping
 
-from heartbeat.addresses import common_bits, is_ipv6, parsed, plain
+from heartbeat.addresses import canonical_address, common_bits, is_ipv6, parsed
 
-_REMARK = re.compile(r"#|-{5,}")
+_COMMENT = re.compile(r"#|-{5,}")
 """Matches the start of a comment; see `heartbeat.config.ha_cf`."""
 _UCAST = ("ucast", "ucast6")
 _NEAR_BITS = 8
@@ -23,12 +23,12 @@ def without_node(text: str, node: str, addresses: Collection[str] = (), own: Ite
     local one from `own`, a list of (device, address) pairs, if there is one.
     """
     lines = [_without(line, node) for line in _lines(text)]
-    leaving = [node, *map(plain, addresses)]
+    leaving = [node, *map(canonical_address, addresses)]
     here = {(device, is_ipv6(address)): address for device, address in own}
     links: dict[tuple[str, str, bool], list[int]] = {}
     for index, device, port in _ucast_lines(lines):
         is_name = parsed(_words(lines[index])[2]) is None
-        ipv6 = _says_ipv6(lines[index]) or (is_name and (device, True) in here and (device, False) not in here)
+        ipv6 = _is_ipv6_line(lines[index]) or (is_name and (device, True) in here and (device, False) not in here)
         links.setdefault((device, port, ipv6), []).append(index)
     for (device, _, ipv6), places in links.items():
         gone = [index for index in places if _is_named(_address(lines[index]), leaving)]
@@ -54,10 +54,10 @@ def _ucast_lines(lines: list[str]) -> list[tuple[int, str, str]]:
 
 def _address(line: str) -> str:
     """Return the address of a `ucast` line in canonical form."""
-    return plain(_words(line)[2])
+    return canonical_address(_words(line)[2])
 
 
-def _says_ipv6(line: str) -> bool:
+def _is_ipv6_line(line: str) -> bool:
     return _words(line)[0] == "ucast6" or is_ipv6(_address(line))
 
 
@@ -83,13 +83,13 @@ def with_moved_address(text: str, old: str, new: str) -> str:
     """Return the text with an address replaced in all `ucast` lines. Raises CannotChange."""
     lines = _lines(text)
     found = {index: _address(lines[index]) for index, _, _ in _ucast_lines(lines)}
-    if plain(old) not in found.values() and plain(new) not in found.values():
+    if canonical_address(old) not in found.values() and canonical_address(new) not in found.values():
         raise CannotChange(f"no ucast line has the address {old}")
     if parsed(old) is not None and parsed(new) is not None and is_ipv6(old) != is_ipv6(new):
         raise CannotChange(f"{old} and {new} have different address families; expected two IPv4 or two IPv6 addresses")
     for index, address in found.items():
-        if address == plain(old):
-            lines[index] = _with_address(lines[index], plain(new))
+        if address == canonical_address(old):
+            lines[index] = _with_address(lines[index], canonical_address(new))
     return "".join(lines)
 
 
@@ -131,13 +131,13 @@ def _add_address(lines: list[str], device: str, address: str) -> None:
     if not ports:
         known = ", ".join(dict.fromkeys(its for _, its, _ in found)) or "none"
         raise CannotChange(f"{device} has no ucast line; expected a device that has one: {known}")
-    places = [index for index in ports if _says_ipv6(lines[index]) == is_ipv6(address)]
+    places = [index for index in ports if _is_ipv6_line(lines[index]) == is_ipv6(address)]
     if not places and is_ipv6(address):
         places = [index for index in ports if parsed(_address(lines[index])) is None]
     if not places:
         raise CannotChange(f"cannot add {address}: {device} has no ucast line with the same address family")
     last = {ports[index]: index for index in places}
-    has = {ports[index] for index in places if _address(lines[index]) == plain(address)}
+    has = {ports[index] for index in places if _address(lines[index]) == canonical_address(address)}
     for place in sorted((index for port, index in last.items() if port not in has), reverse=True):
         _insert(lines, place, f"{_words(lines[place])[0]} {device} {address}")
 
@@ -155,7 +155,7 @@ def _lines(text: str) -> list[str]:
 
 def _words(line: str) -> list[str]:
     """Return the normalised directive name of a line, followed by its values."""
-    directive, *values = _REMARK.split(line, maxsplit=1)[0].split() or [""]
+    directive, *values = _COMMENT.split(line, maxsplit=1)[0].split() or [""]
     directive = directive.lower().replace("-", "_")
     if directive == "node":
         values = [name for value in values for name in value.split(",") if name]
@@ -168,7 +168,7 @@ def _is_named(node: str, names: Iterable[str]) -> bool:
 
 
 def _without(line: str, node: str) -> str:
-    values = _REMARK.split(line, maxsplit=1)[0]
+    values = _COMMENT.split(line, maxsplit=1)[0]
     match _words(line):
         case ["node", *names] if _is_named(node, names):
             left = [name for name in names if not _is_named(node, [name])]

@@ -38,7 +38,7 @@ class Ucast:
     only_ipv6: bool = False
     """Whether the host name must be resolved to an IPv6 address, as for `ucast6`."""
 
-    def may_be_with(self, address: str) -> bool:
+    def matches_family(self, address: str) -> bool:
         """Return whether `address` is compatible with this link's address family."""
         if self.only_ipv6:
             return is_ipv6(address)
@@ -46,7 +46,7 @@ class Ucast:
 
 
 @dataclass(frozen=True, slots=True)
-class ArbiterPlace:
+class ArbiterAddress:
     """The name and address of a two-node cluster's arbiter, defined by `arbiter NAME [ADDRESS]`."""
 
     name: str

@@ -41,10 +41,12 @@ def _entry(section: str, key: str, default: str, description: str, *, init: str 
     syntax = parser.DIRECTIVES[key].form
     if init:
         default += f" ('crm cluster init' writes {init})"
-    if key in parser.OF_THE_RING:
-        description += f" With 'engine corosync', this directive is ignored because {parser.OF_THE_RING[key]}."
-    elif key in parser.OF_VOTEQUORUM:
-        description += f" With 'engine corosync', this directive is rejected; use {parser.OF_VOTEQUORUM[key]}."
+    if key in parser.IGNORED_WITH_COROSYNC:
+        description += (
+            f" With 'engine corosync', this directive is ignored because {parser.IGNORED_WITH_COROSYNC[key]}."
+        )
+    elif key in parser.REJECTED_WITH_COROSYNC:
+        description += f" With 'engine corosync', this directive is rejected; use {parser.REJECTED_WITH_COROSYNC[key]}."
     return DirectiveHelp(syntax.split()[0], syntax, default, description, section)
 
 

@@ -20,7 +20,7 @@ from heartbeat.corosync.events import GroupChanged, QuorumSaid, RingChanged
 from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Group, NotRunning, Quorum, VoteFlag, Votequorum
 from heartbeat.corosync.messages import Process, RingId
 from heartbeat.corosync.running import Ring, RingUnusable, links_to, read_ring
-from heartbeat.realtime import take_realtime_class
+from heartbeat.realtime import set_realtime_priority
 
 HANDED_MAX = 32
 """The maximum number of events that a thread queues for the loop. The loop handles more than this per iteration."""
@@ -29,7 +29,7 @@ UNDER_WAY_MAX = 16
 AGAIN_S_MIN, AGAIN_S_MAX = 0.002, 0.05
 LINKS_EVERY_S = 1.0
 
-_CLOSED_LOOK_S = 0.1
+_CLOSED_POLL_S = 0.1
 
 Connected = Mapping[int, frozenset[int]]
 """The numbers of the connected links, by node ID."""
@@ -78,29 +78,29 @@ class _Worker(ABC):
 
     def _run(self) -> None:
         if self._owner.priority is not None:
-            take_realtime_class(self._owner.priority)
+            set_realtime_priority(self._owner.priority)
         try:
             with self._rung:
                 self._work()
         except CorosyncError as error:
             reason = "connection lost" if isinstance(error, NotRunning) else str(error)
-            self._hand(partial(self._owner.lost, reason))
+            self._post_to_loop(partial(self._owner.lost, reason))
         except Exception as mistake:
-            self._hand(partial(_raise, mistake))
+            self._post_to_loop(partial(_raise, mistake))
 
-    def _hand(self, deed: Callable[[], None]) -> None:
-        while not self._room.acquire(timeout=_CLOSED_LOOK_S):
+    def _post_to_loop(self, deed: Callable[[], None]) -> None:
+        while not self._room.acquire(timeout=_CLOSED_POLL_S):
             if self._is_closed:
                 return
         with contextlib.suppress(RuntimeError):  # the loop has ended
-            self._owner.loop.call_soon_threadsafe(self._do, deed)
+            self._owner.loop.call_soon_threadsafe(self._run_callback, deed)
 
-    def _do(self, deed: Callable[[], None]) -> None:
+    def _run_callback(self, deed: Callable[[], None]) -> None:
         self._room.release()
         if not self._is_closed:
             deed()
 
-    def _rest(self, seconds: float | None, *descriptors: int) -> None:
+    def _wait_for_input(self, seconds: float | None, *descriptors: int) -> None:
         """Block until a descriptor is readable, `wake` is called or the timeout expires."""
         poll = select.poll()
         for descriptor in (self._rung.fileno(), *descriptors):
@@ -152,25 +152,27 @@ class GroupHandle(_Worker):
             self._before = None
         if self._is_closed:
             return
-        with Group(self._name, self._came, lambda event: self._hand(partial(self._changed, event))) as group:
+        with Group(
+            self._name, self._on_message, lambda event: self._post_to_loop(partial(self._changed, event))
+        ) as group:
             self._node = group.local_node()
             while not group.join():
-                self._rest(AGAIN_S_MAX)
+                self._wait_for_input(AGAIN_S_MAX)
                 if self._is_closed:
                     return
-            self._stay(group)
+            self._exchange_messages(group)
             while not group.leave():
                 while group.dispatch():
                     pass
                 time.sleep(AGAIN_S_MAX)
 
-    def _stay(self, group: Group) -> None:
+    def _exchange_messages(self, group: Group) -> None:
         descriptor, again_s = group.fileno(), AGAIN_S_MIN
         while not self._is_closed:
             is_taken = self._send_some(group)
             again_s = AGAIN_S_MIN if is_taken else min(2 * again_s, AGAIN_S_MAX)
             if not group.dispatch():
-                self._rest(None if is_taken else again_s, descriptor)
+                self._wait_for_input(None if is_taken else again_s, descriptor)
 
     def _send_some(self, group: Group) -> bool:
         """Send queued messages up to the window limit. Return False if Corosync asked for a retry."""
@@ -181,10 +183,10 @@ class GroupHandle(_Worker):
             self._under_way += 1
         return True
 
-    def _came(self, sender: Process, data: bytes) -> None:
+    def _on_message(self, sender: Process, data: bytes) -> None:
         if sender.node == self._node and self._under_way:
             self._under_way -= 1
-        self._hand(partial(self._delivered, sender, data))
+        self._post_to_loop(partial(self._delivered, sender, data))
 
 
 class QuorumHandle(_Worker):
@@ -205,21 +207,21 @@ class QuorumHandle(_Worker):
         self._last: QuorumSaid | None = None
 
     def _work(self) -> None:
-        with Votequorum() as votes, Quorum(partial(self._say, votes)) as quorum:
+        with Votequorum() as votes, Quorum(partial(self._report_quorum, votes)) as quorum:
             descriptor = quorum.fileno()
             while not self._is_closed:
                 if quorum.dispatch():
                     continue
                 if self._last is not None:
-                    self._say(votes, self._last.ring, self._last.quorate)  # `two_node` may have changed
-                self._rest(self._every_ms() / 1000, descriptor)
+                    self._report_quorum(votes, self._last.ring, self._last.quorate)  # `two_node` may have changed
+                self._wait_for_input(self._every_ms() / 1000, descriptor)
 
-    def _say(self, votes: Votequorum, ring: RingId, quorate: bool) -> None:
+    def _report_quorum(self, votes: Votequorum, ring: RingId, quorate: bool) -> None:
         word = QuorumSaid(ring, quorate, VoteFlag.TWO_NODE in votes.votes().flags)
-        self._hand(self._answered)
+        self._post_to_loop(self._answered)
         if word != self._last:
             self._last = word
-            self._hand(partial(self._said, word))
+            self._post_to_loop(partial(self._said, word))
 
 
 class RingHandle(_Worker):
@@ -239,7 +241,7 @@ class RingHandle(_Worker):
 
     def _work(self) -> None:
         with Cmap() as cmap, Cfg() as cfg:
-            cfg.object_to_shutdowns()
+            cfg.veto_shutdowns()
             for prefix in ("config.", "runtime.config.totem."):
                 cmap.track(prefix, self._outdated)
             descriptors = cmap.fileno(), cfg.fileno()
@@ -252,8 +254,8 @@ class RingHandle(_Worker):
                     continue
                 if (connected := {node: _connected(cfg, node) for node in self._others}) != told:
                     told = connected
-                    self._hand(partial(self._linked, connected))
-                self._rest(LINKS_EVERY_S, *descriptors)
+                    self._post_to_loop(partial(self._linked, connected))
+                self._wait_for_input(LINKS_EVERY_S, *descriptors)
 
     def _outdated(self) -> None:
         self._is_stale = True
@@ -269,7 +271,7 @@ class RingHandle(_Worker):
         while cmap.dispatch():
             pass
         if not self._is_stale:  # after a concurrent reload, the result could mix two configurations
-            self._hand(partial(self._reloaded, ring))
+            self._post_to_loop(partial(self._reloaded, ring))
 
 
 def _connected(cfg: Cfg, node: int) -> frozenset[int]:

@@ -8,7 +8,7 @@ from heartbeat.corosync.library import CorosyncError, Group
 from heartbeat.corosync.messages import LAST_WORDS_GROUP
 
 
-class GroupVoice:
+class GroupSender:
     """Sends crash announcements through Corosync on a best-effort basis, reconnecting if Corosync restarts."""
 
     def __init__(self) -> None:
@@ -16,7 +16,7 @@ class GroupVoice:
         self._group: Group | None = None
         self._has_joined = False
 
-    def say(self, word: bytes) -> None:
+    def send(self, word: bytes) -> None:
         """Send one announcement to the process group, without retrying."""
         try:
             if self._group is None:
@@ -32,4 +32,4 @@ class GroupVoice:
 
 
 if __name__ == "__main__":
-    last_words.main(sys.argv[1:], GroupVoice().say)
+    last_words.main(sys.argv[1:], GroupSender().send)

@@ -1,8 +1,8 @@
 """Typed ctypes bindings for Corosync's client libraries.
 
 Every call blocks until Corosync responds, which is forever if Corosync hangs. Daemons therefore give each handle its
-own thread, and tools use `within`. Calls are retried on CS_ERR_TRY_AGAIN, except that `Group` leaves retries to its
-caller. All calls can raise CorosyncError.
+own thread, and tools use `call_with_timeout`. Calls are retried on CS_ERR_TRY_AGAIN, except that `Group` leaves retries
+to its caller. All calls can raise CorosyncError.
 
 Sources: the library headers, cpg_overview(3), cmap_overview(3) and votequorum(5).
 """
@@ -61,7 +61,7 @@ class NotRunning(CorosyncError):
     """Corosync is not running, or has exited."""
 
 
-def within(ask: Callable[[], Answer], seconds: float = ANSWER_S) -> Answer:
+def call_with_timeout(ask: Callable[[], Answer], seconds: float = ANSWER_S) -> Answer:
     """Call `ask` in a thread and return its result. On timeout, abandon the thread and raise CorosyncError."""
     answer: Future[Answer] = Future()
 
@@ -116,7 +116,7 @@ class _Handle:
         self._handle = c_uint64()
         self._called: list[Callable[[], None]] = []
         """Calls deferred by ctypes callbacks, because an exception raised inside such a callback would be lost."""
-        self._insist(function, byref(self._handle), *arguments)
+        self._call_with_retry(function, byref(self._handle), *arguments)
 
     def __enter__(self) -> Self:
         return self
@@ -147,9 +147,9 @@ class _Handle:
         return code == Code.OK
 
     def _ask(self, function: str, *arguments: object, unless: int = Code.OK) -> bool:
-        return self._insist(function, self._handle, *arguments, unless=unless)
+        return self._call_with_retry(function, self._handle, *arguments, unless=unless)
 
-    def _insist(self, function: str, *arguments: object, unless: int = Code.OK) -> bool:
+    def _call_with_retry(self, function: str, *arguments: object, unless: int = Code.OK) -> bool:
         """Call a library function, retrying while Corosync is busy. Return False if it fails with the code `unless`."""
         while (code := self._call(function, *arguments)) == Code.TRY_AGAIN:
             time.sleep(_AGAIN_S)
@@ -298,7 +298,7 @@ class Cfg(_Handle):
         if not self._ask("try_shutdown", _SHUTDOWN_REQUEST, unless=Code.BUSY):
             raise CorosyncError("cannot stop Corosync while Pacekeeper or DLM is using it; stop them first", Code.BUSY)
 
-    def object_to_shutdowns(self) -> None:
+    def veto_shutdowns(self) -> None:
         """Make `dispatch` veto requests to shut Corosync down."""
         self._ask("trackstart", c_uint8(0))
 

@@ -37,7 +37,7 @@ from heartbeat.corosync.minority_lease import MinorityLease
 from heartbeat.corosync.quorum import RingQuorum
 from heartbeat.corosync.views import SILENT_TURNS, Agreed, GroupViews
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
-from heartbeat.layer import Life, MessagingLayer
+from heartbeat.layer import Lifecycle, MessagingLayer
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -57,7 +57,7 @@ from heartbeat.messages import (
     ViewInstalled,
 )
 from heartbeat.packets import LastWord
-from heartbeat.quorum.self_reset import Promise
+from heartbeat.quorum.self_reset import ResetPromise
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, StreamBroken
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
@@ -103,8 +103,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         limits payloads sent through the process group.
         """
         self._timeouts = ring.timeouts
-        promise = Promise(name, self._timeouts.keepalive_ms, self._timeouts.silence_ms)
-        super().__init__(name, _told(settings, ring), saved, promise)
+        promise = ResetPromise(name, self._timeouts.keepalive_ms, self._timeouts.silence_ms)
+        super().__init__(name, _controller_settings(settings, ring), saved, promise)
         self._ring, self._listed = ring, _listed(ring)
         self._initdead_ms = initdead_ms
         self._message_max = message_max
@@ -118,9 +118,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """The end of the startup wait, which is initdead after the node first joined the group."""
         self._unmet = {node.id for node in ring.nodes} - {ring.node}
         """The nodes that have not shared a view with this node since it started. Cleared once there is quorum."""
-        self._forget_life()
+        self._reset_incarnation_state()
 
-    def _forget_life(self) -> None:
+    def _reset_incarnation_state(self) -> None:
         self._views = GroupViews(self._me, self._ring.node, self._voted_before)
         self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms)
         self._has_joined = False
@@ -200,49 +200,49 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def handle(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
         """Handle one event and return the effects to perform, in order."""
-        if self._life is Life.OVER:
+        if self._lifecycle is Lifecycle.OVER:
             return []
         effects = self._dispatch(event, now)
-        if self._life is Life.LIVING and self._has_joined:
-            effects += [*self._judge(now), *self._agree(now)]
+        if self._lifecycle is Lifecycle.LIVING and self._has_joined:
+            effects += [*self._update_quorum(now), *self._agree(now)]
             self._renew_lease(now)
-        return [*effects, *self._tell_news(now), *self._announce(now)]
+        return [*effects, *self._notify_changes(now), *self._announce(now)]
 
     def _dispatch(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
         match event:
             case GroupChanged() | RingChanged() | GroupDelivered():
-                return self._group_said(event, now) if self._has_joined else []
+                return self._on_group_event(event, now) if self._has_joined else []
             case TimerFired(name):
                 return self._timer(name, now)
             case QuorumSaid():
-                self._quorum.said(event)
+                self._quorum.record_notification(event)
                 return []
-            case PeerLinkUp(peer, link) if self._life is Life.BEGINNING:
+            case PeerLinkUp(peer, link) if self._lifecycle is Lifecycle.BEGINNING:
                 return [CloseLink(peer, link, "this node is rejoining the cluster")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
-                return self._converse(self._delivery.stream(event, now))
+                return self._route_delivery_effects(self._delivery.stream(event, now))
             case LastWordHeard(word):
                 is_past = any(life.name == word.sender.name and life > word.sender for life in self.hears)
-                return [] if is_past or word.sender.name == self._name else [*self._emptying.heard(word, now)]
+                return [] if is_past or word.sender.name == self._name else [*self._draining.on_announcement(word, now)]
             case Booted():
                 return self._boot(event, now)
             case Persisted(token):
                 self._promises.persisted(token)
-                return self._live_if_ready(now) if self._life is Life.BEGINNING else []
+                return self._activate_if_ready(now) if self._lifecycle is Lifecycle.BEGINNING else []
             case PersistFailed(reason=reason):
                 return self._end(1, f"cannot write the node's state file: {reason}")
             case CorosyncEnded(reason):
-                return self._end(0 if self._life is Life.LEAVING else 1, f"Corosync has exited: {reason}")
+                return self._end(0 if self._lifecycle is Lifecycle.LEAVING else 1, f"Corosync has exited: {reason}")
             case RingSettings():
                 return self._reconfigured(event, now)
             case Paused(duration_ms):
                 return self._paused(duration_ms, now)
             case CorosyncPaused(silence_ms):
-                return self._live_anew("node.paused", f"Corosync has not answered for {silence_ms} ms", now)
+                return self._rejoin("node.paused", f"Corosync has not answered for {silence_ms} ms", now)
             case ControllerSaid(message):
-                return self._controller_said(message, now)
+                return self._on_controller_message(message, now)
             case ChildAttached() | ProcessStarted():
-                return self._child_came(event, now)
+                return self._on_child_started(event, now)
             case StopNodeAsked() | ProcessExited() | ProcessStarved() | ChildDetached() | ExecutorReported():
                 return self._supervise(event, now)
 
@@ -250,16 +250,16 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
         if name.startswith(EMPTYING_TIMERS):
-            return [*self._emptying.expire(name.removeprefix(EMPTYING_TIMERS))]
+            return [*self._draining.expire(name.removeprefix(EMPTYING_TIMERS))]
         if name.startswith((DELIVERY_TIMERS, "session.")):
-            return self._converse(self._delivery.timer(name, now))
+            return self._route_delivery_effects(self._delivery.timer(name, now))
         if name == GOODBYE_TIMER:
             return [
                 LeaveGroup(),
                 *self._end(0, "this node left the cluster, but Corosync did not deliver its leave announcement"),
             ]
-        if name == TURN_TIMER and self._life is Life.LIVING and self._has_joined:
-            return self._turn(now)
+        if name == TURN_TIMER and self._lifecycle is Lifecycle.LIVING and self._has_joined:
+            return self._start_round(now)
         return []  # `handle` rechecks the awaited nodes after every event
 
     def _reconfigured(self, ring: RingSettings, now: Milliseconds) -> list[CorosyncEffect]:
@@ -272,7 +272,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             # The previous interval between rounds could count as a stall under the new timeouts.
             self._answered_at = now
             effects.append(SetTimer(TURN_TIMER, now))
-        before, self._settings = self._settings, _told(self._settings, ring)
+        before, self._settings = self._settings, _controller_settings(self._settings, ring)
         return effects if self._settings == before else [*effects, ToController(SettingsChanged(self._settings))]
 
     def _renew_lease(self, now: Milliseconds) -> None:
@@ -285,8 +285,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     # incarnations
 
-    def _live(self, now: Milliseconds) -> list[CorosyncEffect]:
-        self._forget_life()
+    def _on_incarnation_started(self, now: Milliseconds) -> list[CorosyncEffect]:
+        self._reset_incarnation_state()
         return self._readiness_changed(now)
 
     def _readiness_changed(self, now: Milliseconds) -> list[CorosyncEffect]:
@@ -299,23 +299,23 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[CorosyncEffect]:
         reason = f"this node was paused for {duration_ms} ms"
-        if self._life is Life.LIVING and self._promise.broken_by(duration_ms):
+        if self._lifecycle is Lifecycle.LIVING and self._promise.broken_by(duration_ms):
             return self._reset(f"{reason}, and so was its watchdog")
-        return self._live_anew("node.paused", reason, now)
+        return self._rejoin("node.paused", reason, now)
 
-    def _live_anew(self, event: str, reason: str, now: Milliseconds) -> list[CorosyncEffect]:
+    def _rejoin(self, event: str, reason: str, now: Milliseconds) -> list[CorosyncEffect]:
         """Leave the group and start a new incarnation, because the peers may have continued without this node."""
-        if self._life is not Life.LIVING:
+        if self._lifecycle is not Lifecycle.LIVING:
             return []
         effects: list[CorosyncEffect] = [LeaveGroup()] if self._has_joined else []
-        effects += self._converse(self._delivery.end(now))
+        effects += self._route_delivery_effects(self._delivery.end(now))
         had_view = self.view is not None
-        self._forget_life()
+        self._reset_incarnation_state()
         self._quorum.left_view()
-        effects += [*self._begin_life(), Note("warning", event, f"{reason}; rejoining the cluster")]
-        return [*effects, *self._tell_view_lost(reason, now)] if had_view else effects
+        effects += [*self._begin_incarnation(), Note("warning", event, f"{reason}; rejoining the cluster")]
+        return [*effects, *self._notify_view_lost(reason, now)] if had_view else effects
 
-    def _take_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
+    def _announce_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
         """Send the leave announcement, and stay in the group until it is delivered.
 
         Leaving the group does not count as a clean leave, and could overtake unsent messages.
@@ -338,7 +338,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     # the group
 
-    def _group_said(
+    def _on_group_event(
         self, event: GroupChanged | RingChanged | GroupDelivered, now: Milliseconds
     ) -> list[CorosyncEffect]:
         match event:
@@ -352,7 +352,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case GroupChanged():
                 return self._group_changed(event, now)
             case GroupDelivered(message=Unheard(life)) if life == self._me:
-                return self._live_anew("node.dropped", "a peer has excluded this node as unresponsive", now)
+                return self._rejoin("node.dropped", "a peer has excluded this node as unresponsive", now)
             case GroupDelivered(sender, Standing(life)) if self._views.ignores(sender):
                 # Otherwise the sender would continue alone in a quorate ring. Its PID may match a stale group entry.
                 return [Multicast(Unheard(life))]
@@ -363,13 +363,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if self._process is not None and (
             self._process not in change.members or any(each.process == self._process for each in change.left)
         ):
-            return self._live_anew("node.dropped", "Corosync removed this node from the process group", now)
+            return self._rejoin("node.dropped", "Corosync removed this node from the process group", now)
         effects: list[CorosyncEffect] = []
         for each in change.left:
-            life = self._views.life_of(each.process)
+            life = self._views.incarnation_of(each.process)
             if each.reason == "procdown" and life is not None and not self._supervisor.fencing:
                 # The node's resources are still running, and its crash announcements will arrive only later.
-                effects += self._emptying.heard(LastWord(life, "emptying", self._timeouts.deadtime_ms), now)
+                effects += self._draining.on_announcement(LastWord(life, "emptying", self._timeouts.deadtime_ms), now)
         if self._views.group_changed(change.members, change.left, now) and (ignored := self._views.ignored):
             effects.append(Multicast(Silent(ignored)))  # inform the processes that just joined
         return effects
@@ -383,28 +383,28 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case Unheard():
                 return []
             case Standing():
-                return self._heard(sender, message)
+                return self._on_status_message(sender, message)
             case Goodbye(life) if life == self._me:
                 return [LeaveGroup(), *self._end(0, "this node left the cluster")]
             case Goodbye(life):
-                self._views.said_goodbye(sender, life, now)
+                self._views.record_leave(sender, life, now)
                 return []
             case Silent(processes):
                 return self._declared_silent(processes, now)
             case Carried():
-                self._views.took_part(sender, is_busy=message.more)
-                speaker = self._views.life_of(sender)
+                self._views.record_activity(sender, is_busy=message.more)
+                speaker = self._views.incarnation_of(sender)
                 if speaker is None or speaker == self._me:
                     return []
-                return self._converse(self._delivery.carried(speaker, message, self._views.proposed, now))
+                return self._route_delivery_effects(self._delivery.carried(speaker, message, self._views.proposed, now))
 
-    def _heard(self, sender: Process, standing: Standing) -> list[CorosyncEffect]:
-        self._views.heard(sender, standing)
+    def _on_status_message(self, sender: Process, standing: Standing) -> list[CorosyncEffect]:
+        self._views.record_status(sender, standing)
         if standing.sender != self._me:
             self._peers_changed = True
-            self._promise.heard(standing, self._me)
+            self._promise.record_acknowledgement(standing, self._me)
             promised = self._peer_promises.given
-            self._peer_promises.heard(standing, self.view)
+            self._peer_promises.record_heartbeat(standing, self.view)
             self._owes_answer |= self._peer_promises.given != promised
             return []
         self._returned = standing.sequence
@@ -412,7 +412,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return []
         self._turn_ends_with = 0
         self._unanswered_turns = self._unanswered_turns + 1 if self._views.agreed() is not None else 0
-        silent = self._views.turn()
+        silent = self._views.complete_round()
         return [Multicast(Silent(silent))] if silent else []
 
     def _declared_silent(self, processes: tuple[Process, ...], now: Milliseconds) -> list[CorosyncEffect]:
@@ -422,7 +422,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         therefore remains.
         """
         if self._process in processes:
-            return self._live_anew("node.dropped", "the other nodes declared this node unresponsive", now)
+            return self._rejoin("node.dropped", "the other nodes declared this node unresponsive", now)
         silent = tuple(process for process in processes if self._views.listens_to(process))
         for process in silent:
             self._views.ignore(process, now)
@@ -434,31 +434,31 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _stall_ms(self) -> int:
         return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
-    def _turn(self, now: Milliseconds) -> list[CorosyncEffect]:
+    def _start_round(self, now: Milliseconds) -> list[CorosyncEffect]:
         """Start the next status round, unless the previous one is unfinished.
 
         Rounds thus pause while the ring stalls.
         """
         if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
             reason = f"Corosync has not delivered any message from this node for {now - self._answered_at} ms"
-            return self._live_anew("node.stalled", reason, now)
+            return self._rejoin("node.stalled", reason, now)
         effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
         if not self._turn_ends_with and self._views.ring is not None:
-            said = self._say(now)
+            said = self._next_status_message(now)
             self._turn_ends_with = said.sequence
             effects.append(Multicast(said))
         return effects
 
     def _announce(self, now: Milliseconds) -> list[CorosyncEffect]:
-        if self._life is not Life.LIVING or self._views.ring is None:
+        if self._lifecycle is not Lifecycle.LIVING or self._views.ring is None:
             return []
         last = self._standing
-        news = (self._views.proposal, self._supervisor.controller, self._promise.said_ms)
+        news = (self._views.proposal, self._supervisor.controller, self._promise.advertised_ms)
         if last and not self._owes_answer and (last.proposal, last.controller, last.resets_after_ms) == news:
             return []
-        return [Multicast(self._say(now))]
+        return [Multicast(self._next_status_message(now))]
 
-    def _say(self, now: Milliseconds) -> Standing:
+    def _next_status_message(self, now: Milliseconds) -> Standing:
         peers = list(self._views.peers.values())
         asked = peers if self._promise.wanted or any(peer.resets_after_ms for peer in peers) else []
         vouched = self.view.members if self.view is not None and self._views.is_settled else ()
@@ -468,7 +468,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             proposal=self._views.proposal,
             controller=self._supervisor.controller,
             quorate=self.quorum.quorate,
-            resets_after_ms=self._promise.said_ms,
+            resets_after_ms=self._promise.advertised_ms,
             hears=tuple(peer.sender for peer in asked),
             answers=tuple(peer.sequence if peer.sender in vouched else 0 for peer in asked),
         )
@@ -499,8 +499,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             agreed = self._views.agreed()
             if agreed is None or not (self._quorum.knows(agreed.ring) or self._unanswered_turns > SILENT_TURNS):
                 return []
-            return [*self._tell_news(now), *self._install(agreed, now)]
-        if self._holds_back(now):
+            return [*self._notify_changes(now), *self._install(agreed, now)]
+        if self._postpones_proposal(now):
             return []
         effects: list[CorosyncEffect] = [*self._promises.reserve(number)]
         if self._promises.covers(number):
@@ -508,7 +508,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             self._promise.may_be_heard_by(self._names(self._views.nodes))
         return effects
 
-    def _holds_back(self, now: Milliseconds) -> bool:
+    def _postpones_proposal(self, now: Milliseconds) -> bool:
         """Return whether to postpone proposing a view.
 
         A node that is about to leave resources running admits no new members. Nodes that start together wait for each
@@ -533,13 +533,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         effects: list[CorosyncEffect] = [
             note_installed(Installed(view, change.left, change.lost, change.detected_at, ())),
             *self._remember_view(view, change.left, change.lost, change.detected_at),
-            *self._tell_view(ViewInstalled(view, quorum, change.left, change.lost, change.detected_at), now),
+            *self._notify_view(ViewInstalled(view, quorum, change.left, change.lost, change.detected_at), now),
         ]
         for peer in self._views.peers.values():
-            self._peer_promises.heard(peer, view)
-        return [*effects, *self._converse(self._delivery.installed(view, now))]
+            self._peer_promises.record_heartbeat(peer, view)
+        return [*effects, *self._route_delivery_effects(self._delivery.installed(view, now))]
 
-    def _judge(self, now: Milliseconds) -> list[CorosyncEffect]:
+    def _update_quorum(self, now: Milliseconds) -> list[CorosyncEffect]:
         before = self.quorum
         if before.quorate:
             self._unmet.clear()
@@ -548,23 +548,23 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def _count_votes(self, awaited: tuple[str, ...]) -> Quorum:
         device_decides = self._ring.device_arbitrates and self._covers_ring
-        return self._quorum.judge(self._voters, awaited, device_decides=device_decides)
+        return self._quorum.evaluate(self._voters, awaited, device_decides=device_decides)
 
     # the controller
 
-    def _controller_said(
+    def _on_controller_message(
         self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
     ) -> list[CorosyncEffect]:
         match message:
             case Transmit():
-                return self._converse(self._delivery.transmit(message, now))
+                return self._route_delivery_effects(self._delivery.transmit(message, now))
             case StopReady(leave):
                 self._stop_ready(message)
                 self._is_closed = self._is_closed or bool(leave)
             case StillHere():
                 self._promise.wanted, self._dc = message.self_resets, message.dc
             case NodeList(nodes):
-                return [self._promises.keep_nodes(nodes)] if nodes != self._promises.asked.nodes else []
+                return [self._promises.save_voters(nodes)] if nodes != self._promises.asked.nodes else []
             case KnownDown(name, generation):
                 self._departed.fenced(name, generation, self.view)
                 return []
@@ -572,7 +572,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return self._reset(reason)
         return self._supervise(ControllerTold(message), now)
 
-    def _converse(self, delivery: list[DeliveryEffect]) -> list[CorosyncEffect]:
+    def _route_delivery_effects(self, delivery: list[DeliveryEffect]) -> list[CorosyncEffect]:
         effects: list[CorosyncEffect] = []
         for effect in delivery:
             match effect:
@@ -591,7 +591,7 @@ def _listed(ring: RingSettings) -> tuple[str, ...]:
     return tuple(sorted(node.name for node in ring.nodes))
 
 
-def _told(settings: ClusterSettings, ring: RingSettings) -> ClusterSettings:
+def _controller_settings(settings: ClusterSettings, ring: RingSettings) -> ClusterSettings:
     ids = tuple(sorted((node.name, node.id) for node in ring.nodes))
     timeouts = ring.timeouts
     grace_ms = max(settings.stop_grace_ms, timeouts.stop_grace_ms)

@@ -25,7 +25,7 @@ class RingQuorum:
         self._history_since = 0
         """The view since which no change can have been acknowledged without this node's partition."""
 
-    def said(self, word: QuorumSaid) -> None:
+    def record_notification(self, word: QuorumSaid) -> None:
         """Record a votequorum notification.
 
         A gain of quorum applies only to the ring that it names. A loss of quorum in a later ring applies to the current
@@ -57,7 +57,7 @@ class RingQuorum:
         """Drop quorum because this node is no longer in a view."""
         self._agreed, self._granted, self.result = None, False, NO_QUORUM
 
-    def judge(self, voters: tuple[str, ...], awaited: tuple[str, ...], *, device_decides: bool) -> Quorum:
+    def evaluate(self, voters: tuple[str, ...], awaited: tuple[str, ...], *, device_decides: bool) -> Quorum:
         """Compute and return the quorum of the current view.
 
         A gain of quorum is delayed while the `awaited` nodes may be starting, so that they are not fenced for being

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import msgspec
 
-from heartbeat.config.corosync_conf import BYTES_MAX, BadConf, Section, decoded, mark_of, parse
-from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Value, VoteFlag, Votequorum, within
+from heartbeat.config.corosync_conf import BYTES_MAX, BadConf, Section, config_digest, decoded, parse
+from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Value, VoteFlag, Votequorum, call_with_timeout
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.running import CONFIGURATION, is_encrypted
-from heartbeat.crypto.key_box import BadBox, KeyLock
+from heartbeat.crypto.key_box import BadBox, WrappingKeyPair
 from heartbeat.file_changes import DeviceState, PutRingFiles, RingNow
 from ipc.whole_files import replace_file
 
@@ -28,9 +28,9 @@ PROGRAM = Path("/usr/sbin/corosync")
 _TEST_S = 30.0
 _LEAVES_S_MAX = 3600.0
 """How long to wait for a removed node to stop its resources and leave the ring."""
-_ONLY_TO_US = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
+_LOG_TO_STDERR = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
 """Logging settings that keep `corosync -t` from writing an exit message to Corosync's real log."""
-_LOOK_S = 0.2
+_POLL_S = 0.2
 _NODES = "nodelist.node."
 _STARTUP_OPTIONS = VoteFlag.LAST_MAN_STANDING | VoteFlag.AUTO_TIE_BREAKER | VoteFlag.ALLOW_DOWNSCALE
 
@@ -46,7 +46,7 @@ def key_file(root: Section) -> Path:
     return Path(root.get("totem.keyfile", str(KEY)))
 
 
-def objections(conf: bytes) -> list[str]:
+def validation_errors(conf: bytes) -> list[str]:
     """Return why Corosync would not start with this file on this machine."""
     if errors := _test_run(conf):
         return errors
@@ -59,7 +59,7 @@ def objections(conf: bytes) -> list[str]:
 def _test_run(conf: bytes) -> list[str]:
     """Return the errors that `corosync -t` finds in `conf`, or an empty list if Corosync is not installed."""
     with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
-        file.write(conf + _ONLY_TO_US)
+        file.write(conf + _LOG_TO_STDERR)
         file.flush()
         command = [str(PROGRAM), "-t", "-c", file.name]
         try:
@@ -77,14 +77,14 @@ def _test_run(conf: bytes) -> list[str]:
     return list(dict.fromkeys(said)) or [f"'corosync -t' exited with status {done.returncode}"]
 
 
-def put(change: PutRingFiles, node: str, lock: KeyLock, *, trial: bool) -> tuple[str, ...]:
+def replace_files(change: PutRingFiles, node: str, lock: WrappingKeyPair, *, trial: bool) -> tuple[str, ...]:
     """Replace corosync.conf and the key file, and return any errors.
 
     With `trial`, only validate the change. Corosync is not reloaded yet.
     """
     try:
         new = parse(decoded(change.conf))
-        if mark_of(parse(read_conf(CONF))) not in (change.replaces, mark_of(new)):
+        if config_digest(parse(read_conf(CONF))) not in (change.replaces, config_digest(new)):
             return (
                 f"{CONF} differs on this node: run 'crm corosync diff' to compare the copies and 'crm "
                 "corosync push' to synchronise them",
@@ -93,10 +93,10 @@ def put(change: PutRingFiles, node: str, lock: KeyLock, *, trial: bool) -> tuple
         if change.boxes and box is None:
             return ("the request contains no copy of the new key for this node",)
         key = None if box is None else lock.open(box)
-        if change.leaving and change.leaving == within(_own_id):
+        if change.leaving and change.leaving == call_with_timeout(_own_id):
             return ()  # the leaving node must stay listed in its own file until it stops
         if trial:
-            return tuple(f"Corosync would reject the file: {line}" for line in objections(change.conf))
+            return tuple(f"Corosync would reject the file: {line}" for line in validation_errors(change.conf))
         if key is not None:
             replace_file(key_file(new), key, 0o400)
         replace_file(CONF, change.conf)
@@ -126,7 +126,7 @@ def _reload_without(leaving: int) -> None:
         while leaving in (ring := _ring(cmap)):
             if time.monotonic() > until:
                 return  # the health check reports the unapplied file
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
         if cfg.local_node() == min(ring, default=0):
             cfg.reload()
 
@@ -146,12 +146,12 @@ def ring_now() -> RingNow:
     except OSError as error:
         root, trouble = None, f"cannot read {CONF}: {error.strerror}"
     try:
-        now = within(lambda: _asked(root))
+        now = call_with_timeout(lambda: _query_corosync(root))
     except CorosyncError as error:
         now, trouble = RingNow(), trouble or str(error)
     if root is None:
         return msgspec.structs.replace(now, trouble=trouble)
-    return msgspec.structs.replace(now, trouble=trouble, conf=mark_of(root), key=_key_mark(root))
+    return msgspec.structs.replace(now, trouble=trouble, conf=config_digest(root), key=_key_fingerprint(root))
 
 
 def _defects(root: Section) -> str:
@@ -161,14 +161,14 @@ def _defects(root: Section) -> str:
     return quorum.hazard
 
 
-def _key_mark(root: Section) -> bytes:
+def _key_fingerprint(root: Section) -> bytes:
     try:
         return hashlib.sha256(b"pacekeeper mark" + key_file(root).read_bytes()).digest()[:8]
     except OSError:
         return b""
 
 
-def _asked(root: Section | None) -> RingNow:
+def _query_corosync(root: Section | None) -> RingNow:
     with Cmap() as cmap, Votequorum() as votequorum:
         keys = cmap.below("totem.") | cmap.below("quorum.") | cmap.below(_NODES)
         places = {int(str(value)): key.removesuffix("nodeid") for key, value in keys.items() if _is_id(key)}

@@ -4,11 +4,11 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from heartbeat.addresses import parsed, plain
+from heartbeat.addresses import canonical_address, parsed
 from heartbeat.config import ha_cf_values
 from heartbeat.config.corosync_conf import BadConf, Entry, Section
 from heartbeat.corosync.events import RingNode, RingSettings
-from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, LinkState, NotRunning, Value, within
+from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, LinkState, NotRunning, Value, call_with_timeout
 from heartbeat.corosync.quorum_settings import PROVIDER, read_quorum
 from heartbeat.corosync.timeouts import Timeouts
 
@@ -35,14 +35,14 @@ class Ring:
     is_encrypted: bool
 
 
-def ask_ring(name: str) -> Ring:
+def query_ring(name: str) -> Ring:
     """Connect to Corosync and read its active configuration, with a timeout."""
 
     def ask() -> Ring:
         with Cmap() as cmap, Cfg() as cfg:
             return read_ring(cmap, cfg, name)
 
-    return within(ask)
+    return call_with_timeout(ask)
 
 
 def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
@@ -60,7 +60,7 @@ def _addresses(keys: Mapping[str, Value], cfg: Cfg, local: int) -> dict[int, dic
     for entry in _entries(keys):
         node = int(entry["nodeid"])
         written = {int(ring[1]): str(value) for key, value in entry.items() if (ring := _LINK_KEY.fullmatch(key))}
-        found[node] = {number: plain(word) for number, word in written.items() if parsed(word) is not None}
+        found[node] = {number: canonical_address(word) for number, word in written.items() if parsed(word) is not None}
         if written and (first := cfg.first_address(node)):
             found[node].setdefault(min(written), first)
     for node in found.keys() - {local}:

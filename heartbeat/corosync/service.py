@@ -14,9 +14,9 @@ from pathlib import Path
 
 from heartbeat import by_systemd
 from heartbeat.config.corosync_conf import BadConf, encoded, parse
-from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, NotRunning, load_all, within
-from heartbeat.corosync.ring_files import CONF, objections, read_conf
-from heartbeat.corosync.running import RingUnusable, ask_ring, check_file
+from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, NotRunning, call_with_timeout, load_all
+from heartbeat.corosync.ring_files import CONF, read_conf, validation_errors
+from heartbeat.corosync.running import RingUnusable, check_file, query_ring
 
 UNIT = "corosync.service"
 PID_FILE = Path("/run/corosync.pid")
@@ -24,9 +24,9 @@ START_S_MAX = 30.0
 STOP_S_MAX = 30.0
 
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_LOOK_S = 0.02
+_POLL_S = 0.02
 _ROUTINE = re.compile(r"\b(notice|info|debug) +\[")
-_LINES_TOLD = 5
+_LINES_SHOWN = 5
 
 
 def is_running() -> bool:
@@ -37,25 +37,25 @@ def is_running() -> bool:
             pass
 
     try:
-        within(ask)
+        call_with_timeout(ask)
     except NotRunning:
         return False
     return True
 
 
-def obstacle(node: str) -> str:
+def preflight_error(node: str) -> str:
     """Return the reason why this node cannot use Corosync, or an empty string. This does not start Corosync."""
     try:
         load_all()
         if os.geteuid() != 0:
             return ""  # only root can query Corosync
         if is_running():
-            ask_ring(node)
+            query_ring(node)
             return ""
         _program()
         text = read_conf(CONF)
         check_file(parse(text), node)
-        said = objections(encoded(text))
+        said = validation_errors(encoded(text))
     except BadConf as error:
         return error.at(CONF)
     except FileNotFoundError:
@@ -74,7 +74,7 @@ def start_for(node: str) -> None:
     if not was_running:
         start()
     try:
-        ask_ring(node)
+        query_ring(node)
     except RingUnusable:
         if not was_running:
             stop()
@@ -84,7 +84,7 @@ def start_for(node: str) -> None:
 def start() -> None:
     """Start Corosync and wait until it responds. Raises CorosyncError."""
     if by_systemd.has_unit(UNIT):
-        if reason := by_systemd.order("start", UNIT):
+        if reason := by_systemd.run_systemctl("start", UNIT):
             raise CorosyncError(f"Corosync failed to start: {reason}")
         if not is_running():
             raise CorosyncError(f"Corosync was started but is not running; run 'systemctl status {UNIT}' for details")
@@ -111,12 +111,12 @@ def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
     until, text = time.monotonic() + START_S_MAX, b""
     while time.monotonic() < until:
         has_ended = process.poll() is not None
-        if select.select([said], [], [], _LOOK_S)[0] and (more := os.read(said, 65_536)):
+        if select.select([said], [], [], _POLL_S)[0] and (more := os.read(said, 65_536)):
             text = text[-65_536:] + more
         elif is_running():  # an instance started concurrently by another process also counts
             return
         elif has_ended:
-            why = _trouble(text.decode(errors="replace"))
+            why = _error_summary(text.decode(errors="replace"))
             raise CorosyncError(f"Corosync failed to start (exit code {process.returncode}): {why}")
     process.kill()
     process.wait()
@@ -125,8 +125,8 @@ def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
 
 def stop() -> None:
     """Stop Corosync and wait for it to exit. Pacekeeper must be stopped first. Raises CorosyncError."""
-    if by_systemd.look(UNIT).main_pid:
-        if reason := by_systemd.order("stop", UNIT):
+    if by_systemd.query_unit(UNIT).main_pid:
+        if reason := by_systemd.run_systemctl("stop", UNIT):
             raise CorosyncError(f"Corosync failed to stop: {reason}")
         return
 
@@ -138,7 +138,7 @@ def stop() -> None:
     with contextlib.suppress(OSError, ValueError):
         process = os.pidfd_open(int(PID_FILE.read_text(encoding="ascii")))
     try:
-        within(ask)
+        call_with_timeout(ask)
         if process is not None and not select.select([process], [], [], STOP_S_MAX)[0]:
             raise CorosyncError(f"Corosync did not exit within {STOP_S_MAX:g} s; see its log")
     except NotRunning:
@@ -155,6 +155,6 @@ def _program() -> str:
     return program
 
 
-def _trouble(said: str) -> str:
+def _error_summary(said: str) -> str:
     lines = [line.strip() for line in said.splitlines() if line.strip() and not _ROUTINE.search(line)]
-    return "; ".join(lines[-_LINES_TOLD:]) or "see its log"
+    return "; ".join(lines[-_LINES_SHOWN:]) or "see its log"

@@ -81,7 +81,7 @@ class GroupViews:
         """The group members whose messages are ignored."""
         return tuple(sorted(self._ignored))
 
-    def life_of(self, process: Process) -> Member | None:
+    def incarnation_of(self, process: Process) -> Member | None:
         """Return a process's incarnation, or None if it has sent no status message or is ignored."""
         standing = self._said.get(process)
         return None if standing is None else standing.sender
@@ -126,18 +126,18 @@ class GroupViews:
         """Return whether the process is a group member whose messages are ignored."""
         return process in self._ignored
 
-    def said_goodbye(self, process: Process, life: Member, now: Milliseconds) -> None:
+    def record_leave(self, process: Process, life: Member, now: Milliseconds) -> None:
         """Record that a member is leaving cleanly and runs no resources."""
         if life in self._since:
             self._goodbyes.add(life)
         self.ignore(process, now)
 
-    def heard(self, process: Process, standing: Standing) -> None:
+    def record_status(self, process: Process, standing: Standing) -> None:
         """Record a status message, which may be this node's own."""
         self._said[process] = standing
-        self.took_part(process)
+        self.record_activity(process)
 
-    def took_part(self, process: Process, *, is_busy: bool = False) -> None:
+    def record_activity(self, process: Process, *, is_busy: bool = False) -> None:
         """Reset a process's silence counter after it sent a message.
 
         A process that owes a proposal is not credited, unless it is still sending a fragmented message (`is_busy`).
@@ -147,7 +147,7 @@ class GroupViews:
         if is_busy or self.proposal is None or theirs >= self.proposal.number:
             self._turns[process] = 0
 
-    def turn(self) -> tuple[Process, ...]:
+    def complete_round(self) -> tuple[Process, ...]:
         """Count one completed status round and return the processes that are now unresponsive."""
         for process in self._turns:
             self._turns[process] += 1

@@ -90,7 +90,7 @@ class DatagramOpener:
         self._keys = keys
         self._senders: dict[str, _Sender] = {}
 
-    def take(self, keys: AuthKeys) -> None:
+    def set_keys(self, keys: AuthKeys) -> None:
         """Switch to new keys, keeping the replay windows."""
         for sender in self._senders.values():
             if self._keys.keys.get(sender.number) != keys.keys.get(sender.number):
@@ -106,7 +106,7 @@ class DatagramOpener:
         known = self._senders.get(member.name)
         if known is not None and member.generation < known.member.generation:
             raise DatagramRefused(f"sent before {member.name} last restarted")
-        same = known if known is not None and known.is_life(member, salt, number) else None
+        same = known if known is not None and known.matches(member, salt, number) else None
         seal = same.seal if same is not None else derive_seal(key, _context(member, salt))
         try:
             payload = seal.open(sequence, header, data[len(header) :])
@@ -114,9 +114,9 @@ class DatagramOpener:
             raise DatagramRefused(str(error)) from None
         if same is None:
             same = self._admit(known, member, salt, number, seal)
-        if not same.window(link).take(sequence):
+        if not same.window(link).accept(sequence):
             raise DatagramRefused(f"duplicate or outdated packet from {member.name}")
-        return OpenedDatagram(member, payload, repeated=not same.overall.take(sequence))
+        return OpenedDatagram(member, payload, repeated=not same.overall.accept(sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
         """Register a sender after the first authenticated datagram of an incarnation, or the first with a new key."""
@@ -143,7 +143,7 @@ class _Sender:
         self.overall = ReplayWindow()
         self._links: dict[str, ReplayWindow] = {}
 
-    def is_life(self, member: Member, salt: bytes, number: int) -> bool:
+    def matches(self, member: Member, salt: bytes, number: int) -> bool:
         return member == self.member and salt == self.salt and number == self.number
 
     def window(self, link: str) -> "ReplayWindow":
@@ -160,7 +160,7 @@ class ReplayWindow:
         self._seen = 0
         """A bit mask in which bit i is set if `newest - i` was accepted."""
 
-    def take(self, sequence: int) -> bool:
+    def accept(self, sequence: int) -> bool:
         """Return whether the sequence number is new, and mark it as seen."""
         ahead = sequence - self._newest
         if ahead > 0:

@@ -30,7 +30,7 @@ def new_secret() -> bytes:
     return os.urandom(32).hex().encode()
 
 
-def close_box(secret: bytes, lock: bytes) -> bytes:
+def wrap_key(secret: bytes, lock: bytes) -> bytes:
     """Encrypt a secret for the node with the public key `lock`. Raises ValueError if the public key is invalid."""
     own = X25519PrivateKey.generate()
     public = own.public_key().public_bytes_raw()
@@ -38,7 +38,7 @@ def close_box(secret: bytes, lock: bytes) -> bytes:
     return public + AESGCM(_box_key(shared, public, lock)).encrypt(_NONCE, secret, None)
 
 
-class KeyLock:
+class WrappingKeyPair:
     """The X25519 key pair with which this daemon receives new cluster keys."""
 
     def __init__(self) -> None:
@@ -58,7 +58,7 @@ class KeyLock:
 
     def show(self, keys: AuthKeys) -> Keys:
         """Return the fingerprints of this node's cluster keys, and its public key."""
-        shown = tuple(KeyShown(key.number, key.method, _mark(key)) for key in keys.keys.values())
+        shown = tuple(KeyShown(key.number, key.method, _fingerprint(key)) for key in keys.keys.values())
         return Keys(keys.active.number, shown, self._public)
 
 
@@ -66,5 +66,5 @@ def _box_key(shared: bytes, public: bytes, lock: bytes) -> bytes:
     return HKDF(hashes.SHA256(), 32, salt=None, info=b"pacekeeper key box " + public + lock).derive(shared)
 
 
-def _mark(key: Key) -> bytes:
+def _fingerprint(key: Key) -> bytes:
     return HKDF(hashes.SHA256(), _MARK_BYTES, salt=None, info=b"pacekeeper mark").derive(key.secret or b"-")

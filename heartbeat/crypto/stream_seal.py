@@ -43,7 +43,7 @@ class StreamHandshake:
         self.key: Key | None = keys.active if expected is not None else None
         """The key for both directions. The connecting side chooses it, so keys can be rotated one node at a time."""
 
-    def take_hello(self, data: bytes) -> bytes:
+    def receive_hello(self, data: bytes) -> bytes:
         """Process the peer's hello and return the proof to send. Raises HandshakeFailed."""
         number, peer, engine = _decode_hello(data)
         if engine != self._engine:
@@ -66,7 +66,7 @@ class StreamHandshake:
         self.peer = peer
         return self._seals[0].seal(0, b"", b"")
 
-    def take_proof(self, data: bytes) -> "StreamSeals":
+    def verify_proof(self, data: bytes) -> "StreamSeals":
         """Verify the peer's first authenticated frame, completing the handshake. Raises HandshakeFailed."""
         assert self._seals is not None, "the hello comes first"
         try:

@@ -7,9 +7,9 @@ import os
 import sys
 import time
 
-from heartbeat.corosync.last_words import GroupVoice
+from heartbeat.corosync.last_words import GroupSender
 from heartbeat.daemon.saved_plan import load_plan
-from heartbeat.last_words import Speaker
+from heartbeat.last_words import CrashAnnouncer
 from heartbeat.lock_file import is_locked, take_lock
 from heartbeat.supervision.children import LAST_WORDS_LOCK, LOCK_POLL_S
 from ipc import exit_codes
@@ -38,5 +38,5 @@ def _take_over(directories: NodeDirectories) -> int:
     os.environb.clear()
     os.environb.update(saved.environment)
     reopen_output()
-    is_empty = Speaker(saved.plan, directories, GroupVoice().say if saved.on_corosync else None).speak()
+    is_empty = CrashAnnouncer(saved.plan, directories, GroupSender().send if saved.on_corosync else None).announce()
     return exit_codes.OK if is_empty else exit_codes.ERROR

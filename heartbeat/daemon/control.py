@@ -31,7 +31,7 @@ from heartbeat.supervision.events import (
 from ipc import unix
 from ipc.decoding import msgpack_decoder
 from ipc.note import Note
-from ipc.permissions import Deed, may, those_who_may
+from ipc.permissions import Privilege, describe_permitted_users, may
 from ipc.refusal import NotPermitted
 from ipc.supervision import Attach, ExecutorState, ProcessName, SupervisorToChild
 from ipc.unprivileged_clients import UnprivilegedClients
@@ -51,18 +51,18 @@ ControlEvent = ChildAttached | ChildDetached | ControllerSaid | ExecutorReported
 class Shell(Protocol):
     """The daemon methods that the control socket calls."""
 
-    def give(self, event: ControlEvent) -> None:
+    def queue_event(self, event: ControlEvent) -> None:
         """Queue an event for the core."""
 
     def status(self) -> Status:
         """Return the daemon's current status."""
 
-    async def take_files(self, take: TakeFiles) -> FilesTaken:
+    async def apply_files(self, take: TakeFiles) -> FilesTaken:
         """Reload ha.cf and authkeys, first applying any edit in the request."""
         ...
 
     async def reload(self, take: TakeFiles) -> FilesTaken:
-        """Like `take_files`, for a request that the DC has not checked against the other members."""
+        """Like `apply_files`, for a request that the DC has not checked against the other members."""
         ...
 
     def note(self, note: Note) -> None:
@@ -87,32 +87,32 @@ class ControlSocket:
         """Send a message to crmd if it is attached."""
         self._welcomed = self._welcomed or isinstance(message, Welcome)
         if self._welcomed:
-            self._tell("crmd", message)
+            self._send("crmd", message)
 
     def to_executor(self, message: SupervisorToChild) -> None:
         """Send a message to lrmd if it is attached."""
-        self._tell("lrmd", message)
+        self._send("lrmd", message)
 
-    def _tell(self, process: ProcessName, message: HeartbeatToController) -> None:
+    def _send(self, process: ProcessName, message: HeartbeatToController) -> None:
         connection = self._children.get(process)
         if connection is not None:
             connection.send(_encode(message))
 
     async def serve(self, connection: unix.Connection) -> None:
         """Serve one client until it disconnects."""
-        is_visitor = not may(connection.who, Deed.STOP_NODE)
-        if is_visitor and (refusal := self._visitors.come(connection)):
+        is_visitor = not may(connection.who, Privilege.STOP_NODE)
+        if is_visitor and (refusal := self._visitors.admit(connection)):
             connection.send(_encode(NotPermitted(refusal)))
             return
         task = asyncio.current_task()
         assert task is not None
         self._open[task] = connection
         try:
-            await self._converse(connection)
+            await self._dispatch_request(connection)
         finally:
             del self._open[task]
             if is_visitor:
-                self._visitors.go(connection)
+                self._visitors.release(connection)
 
     async def close(self, left_running: tuple[str, ...]) -> None:
         """Close all connections, which signals to the clients that the daemon is exiting."""
@@ -123,7 +123,7 @@ class ControlSocket:
         if self._open:
             await asyncio.wait(list(self._open), timeout=CLOSE_S_MAX)
 
-    async def _converse(self, connection: unix.Connection) -> None:
+    async def _dispatch_request(self, connection: unix.Connection) -> None:
         frame = await connection.receive()
         if frame is None:
             return
@@ -136,14 +136,14 @@ class ControlSocket:
                 case StopNode() as stop:
                     await self._serve_stop(connection, stop)
                 case TakeFiles() as take:
-                    if self._may(connection, Deed.RELOAD, "reload this node's configuration"):
+                    if self._authorise(connection, Privilege.RELOAD, "reload this node's configuration"):
                         connection.send(_encode(await self._shell.reload(take)))
         except msgspec.MsgspecError as error:
             text = f"Received a malformed request from process {connection.peer.pid}: {str(error)[:200]!a}"
-            self._visitors.tell(connection, "control.malformed", text)
+            self._visitors.warn(connection, "control.malformed", text)
 
     async def _serve_child(self, connection: unix.Connection, process: ProcessName) -> None:
-        if not self._may(connection, Deed.BE_DAEMON, f"connect as {process}"):
+        if not self._authorise(connection, Privilege.BE_DAEMON, f"connect as {process}"):
             return
         pid = connection.peer.pid  # trust the socket credentials, not the message
         earlier = self._children.get(process)
@@ -151,33 +151,33 @@ class ControlSocket:
         self._welcomed = self._welcomed and process != "crmd"
         if earlier is not None:
             earlier.close()
-        self._shell.give(ChildAttached(process, pid))
+        self._shell.queue_event(ChildAttached(process, pid))
         try:
             while (frame := await connection.receive()) is not None:
                 if self._children.get(process) is not connection:
                     return
                 if process == "crmd":
-                    self._controller_said(_decode_controller(frame))
+                    self._on_controller_message(_decode_controller(frame))
                 else:
-                    self._shell.give(ExecutorReported(_decode_executor(frame)))
+                    self._shell.queue_event(ExecutorReported(_decode_executor(frame)))
         finally:
             if self._children.get(process) is connection:  # otherwise a newer connection replaced this one
                 del self._children[process]
                 self._welcomed = self._welcomed and process != "crmd"
-                self._shell.give(ChildDetached(process, pid))
+                self._shell.queue_event(ChildDetached(process, pid))
 
-    def _controller_said(
+    def _on_controller_message(
         self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset | TakeFiles
     ) -> None:
         if not isinstance(message, TakeFiles):
-            self._shell.give(ControllerSaid(message))
+            self._shell.queue_event(ControllerSaid(message))
             return
-        task = asyncio.get_running_loop().create_task(self._take_files(message))
+        task = asyncio.get_running_loop().create_task(self._reload_for_controller(message))
         self._taking.add(task)
         task.add_done_callback(self._taking.discard)
 
-    async def _take_files(self, take: TakeFiles) -> None:
-        self.to_controller(await self._shell.take_files(take))
+    async def _reload_for_controller(self, take: TakeFiles) -> None:
+        self.to_controller(await self._shell.apply_files(take))
 
     async def _serve_status(self, connection: unix.Connection) -> None:
         """Answer status queries until the client disconnects or sends another kind of message."""
@@ -189,9 +189,9 @@ class ControlSocket:
 
     async def _serve_stop(self, connection: unix.Connection, stop: StopNode) -> None:
         """Begin stopping the node. The client receives its reply from `close`, when the daemon exits."""
-        if not self._may(connection, Deed.STOP_NODE, "stop this node"):
+        if not self._authorise(connection, Privilege.STOP_NODE, "stop this node"):
             return
-        self._shell.give(StopNodeAsked(stop.reason, stop.within_ms))
+        self._shell.queue_event(StopNodeAsked(stop.reason, stop.within_ms))
         self._stoppers.append(connection)
         try:
             while await connection.receive() is not None:
@@ -199,12 +199,12 @@ class ControlSocket:
         finally:
             self._stoppers.remove(connection)
 
-    def _may(self, connection: unix.Connection, deed: Deed, words: str) -> bool:
+    def _authorise(self, connection: unix.Connection, deed: Privilege, words: str) -> bool:
         """Return whether the client is authorised. If not, send it an error and log the denial."""
         if may(connection.who, deed):
             return True
-        text = f"only {those_who_may(deed)} may {words}"
+        text = f"only {describe_permitted_users(deed)} may {words}"
         connection.send(_encode(NotPermitted(text)))
         pid, uid = connection.peer.pid, connection.peer.uid
-        self._visitors.tell(connection, "control.refused", f"Process {pid} of user {uid}: {text}")
+        self._visitors.warn(connection, "control.refused", f"Process {pid} of user {uid}: {text}")
         return False

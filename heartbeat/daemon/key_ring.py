@@ -6,7 +6,7 @@ import msgspec
 
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
-from heartbeat.daemon.last_words_process import LastWordsProcess
+from heartbeat.daemon.last_words_process import CrashAnnouncerProcess
 from heartbeat.messages import Member
 from heartbeat.network.streams import StreamHub
 from heartbeat.packets import Echo, OtherEngine, Packet, SizePacket
@@ -18,33 +18,33 @@ _encode = msgspec.msgpack.Encoder().encode
 class KeyRing:
     """Holds the keys from authkeys and updates all their users when the keys or the incarnation change."""
 
-    def __init__(self, keys: AuthKeys, streams: StreamHub, will: LastWordsProcess) -> None:
+    def __init__(self, keys: AuthKeys, streams: StreamHub, will: CrashAnnouncerProcess) -> None:
         self.keys = keys
         self._streams = streams
-        self._will = will
+        self._crash_announcer = will
         self._opener = DatagramOpener(keys)
         self._sealer: DatagramSealer | None = None
         self._me: Member | None = None
 
-    def new_life(self, me: Member | None) -> None:
+    def set_incarnation(self, me: Member | None) -> None:
         """Switch to the incarnation `me`. None means that the next incarnation has not begun yet."""
         self._me = me
         self._sealer = None if me is None else DatagramSealer(self.keys, me, os.urandom(SALT_BYTES))
-        self._streams.new_life(me)
-        self._seal_will()
+        self._streams.set_incarnation(me)
+        self._seal_crash_announcements()
 
-    def take(self, keys: AuthKeys) -> None:
+    def set_keys(self, keys: AuthKeys) -> None:
         """Switch to new keys without starting a new incarnation."""
         self.keys = keys
-        self._opener.take(keys)
-        self._streams.take(keys)
+        self._opener.set_keys(keys)
+        self._streams.set_keys(keys)
         if self._sealer is not None:
             self._sealer.use(keys.active)
-            self._seal_will()
+            self._seal_crash_announcements()
 
-    def _seal_will(self) -> None:
+    def _seal_crash_announcements(self) -> None:
         if self._me is not None and self._sealer is not None:
-            self._will.seal(self._sealer, self._me, _encode)
+            self._crash_announcer.seal(self._sealer, self._me, _encode)
 
     def seal(self, packet: Packet | SizePacket | Echo | OtherEngine | Ask) -> bytes | None:
         """Return an authenticated datagram containing the packet, or None between incarnations."""

@@ -12,17 +12,23 @@ import msgspec
 from heartbeat.crypto.datagram_seal import DatagramSealer
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.saved_plan import discard_plan
-from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, FINAL_WORDS, HOLDS_MS, LastWordsPlan
+from heartbeat.last_words_plan import (
+    DISMISSAL,
+    DRAIN_ANNOUNCEMENTS,
+    FINAL_ANNOUNCEMENTS,
+    HOLDS_MS,
+    CrashAnnouncementPlan,
+)
 from heartbeat.lock_file import take_lock
 from heartbeat.messages import Member
-from heartbeat.network.link_sender import way_of
+from heartbeat.network.link_sender import link_target
 from heartbeat.network.links import UdpLink
 from heartbeat.packets import LastWord
 from heartbeat.supervision.children import LAST_WORDS_LOCK
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.note import Note
-from ipc.output import OUTPUT_VARIABLE, rotation_waits
+from ipc.output import OUTPUT_VARIABLE, sighup_blocked
 from ipc.units import Milliseconds
 
 AGAIN_MS = 10_000
@@ -31,7 +37,7 @@ AGAIN_MS = 10_000
 END_S_MAX = 1.0
 
 
-class LastWordsProcess:
+class CrashAnnouncerProcess:
     """The daemon's handle to its crash announcer process.
 
     The process always has the latest plan. It also holds the lock that prevents a new incarnation from starting until
@@ -45,7 +51,7 @@ class LastWordsProcess:
         self._priority = priority
         self._log = log
         self._words: tuple[tuple[bytes, ...], ...] = ()
-        self._told: LastWordsPlan | None = None
+        self._told: CrashAnnouncementPlan | None = None
         self._process: subprocess.Popen[bytes] | None = None
         self._connection: socket.socket | None = None
         self._not_before = Milliseconds(0)
@@ -57,13 +63,13 @@ class LastWordsProcess:
             encode(LastWord(me, "empty", 0)),
             encode(LastWord(me, "failed", 0)),
         )
-        counts = EMPTYING_WORDS, FINAL_WORDS, FINAL_WORDS
+        counts = DRAIN_ANNOUNCEMENTS, FINAL_ANNOUNCEMENTS, FINAL_ANNOUNCEMENTS
         kinds = zip((emptying, empty, failed), counts, strict=True)
         sealed = sealer.seal_last(word for kind, count in kinds for word in repeat(kind, count))
-        first, second = EMPTYING_WORDS, EMPTYING_WORDS + FINAL_WORDS
+        first, second = DRAIN_ANNOUNCEMENTS, DRAIN_ANNOUNCEMENTS + FINAL_ANNOUNCEMENTS
         self._words = sealed[:first], sealed[first:second], sealed[second:]
 
-    def keep(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
+    def refresh(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
         """Start the crash announcer if necessary and send it any change to the plan. Call this periodically.
 
         `understood` means that all peers support crash announcements. Older versions would report them as corrupt
@@ -74,11 +80,11 @@ class LastWordsProcess:
         if self._process is None or self._process.poll() is not None:
             self._start(now)
         emptying, empty, failed = self._words if understood else ((), (), ())
-        plan = LastWordsPlan(node, tuple(map(way_of, links)), emptying, empty, failed, self._priority)
+        plan = CrashAnnouncementPlan(node, tuple(map(link_target, links)), emptying, empty, failed, self._priority)
         if self._connection is None or plan == self._told:
             return
         try:
-            _hand_over(self._connection, plan)
+            _send_plan(self._connection, plan)
         except OSError:  # the process has exited or is behind; retry on the next call
             return
         if understood and (self._told is None or not self._told.emptying):
@@ -136,7 +142,7 @@ class LastWordsProcess:
         output = self._log.children_output()
         mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
-            with its, rotation_waits():
+            with its, sighup_blocked():
                 self._process = subprocess.Popen(
                     [*command[:-2], self._program, str(its.fileno())],
                     stdin=subprocess.DEVNULL,
@@ -162,7 +168,7 @@ class LastWordsProcess:
         self._connection = mine
 
 
-def _hand_over(connection: socket.socket, plan: LastWordsPlan) -> None:
+def _send_plan(connection: socket.socket, plan: CrashAnnouncementPlan) -> None:
     """Send the plan as a memfd, which has no size limit and arrives atomically."""
     descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
     with open(descriptor, "wb") as file:

@@ -11,9 +11,9 @@ from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.crypto.datagram_seal import DatagramRefused
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.node_now import links_now
-from heartbeat.daemon.reload import FilesInForce, Ready, read_again
-from heartbeat.daemon.shell import LayerShell, NodePlace
+from heartbeat.daemon.node_now import link_snapshots
+from heartbeat.daemon.reload import ActiveConfig, PreparedReload, prepare_reload
+from heartbeat.daemon.shell import BaseDaemon, LocalNode
 from heartbeat.daemon.time_meter import TimeMeter
 from heartbeat.events import (
     AddressAnswered,
@@ -29,7 +29,7 @@ from heartbeat.events import (
 from heartbeat.file_changes import FilesTaken, MeasureTimes, NodeNow, TakeFiles, TimesNow
 from heartbeat.messages import LinkStatus, Status
 from heartbeat.network.link_probes import LinkProbes
-from heartbeat.network.link_watch import LinkWatch
+from heartbeat.network.link_watch import LinkManager
 from heartbeat.network.links import UdpLink, open_links
 from heartbeat.network.packet_reader import PacketReader
 from heartbeat.network.ping_rounds import PingRounds
@@ -45,14 +45,14 @@ from ipc.module_command import module_command
 from ipc.units import Milliseconds
 
 
-class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
+class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
     """The daemon of the native cluster stack, which communicates over the links in ha.cf."""
 
     PAUSE_ADVICE = "run 'crm cluster timing' to find a safe deadtime"
 
     def __init__(
         self,
-        place: NodePlace,
+        place: LocalNode,
         config: HaConfig,
         keys: AuthKeys,
         saved: DurableState,
@@ -62,11 +62,11 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         """`command_of` maps the name of a child process to its command line."""
         message_max = limits_of(os.environ).message
         self._packets = PacketReader()
-        self._watch = LinkWatch(config.deadtime, self._datagram, log.note, self._links_renewed)
+        self._watch = LinkManager(config.deadtime, self._datagram, log.note, self._links_renewed)
         pings = self._open_pings(config, log)
         self._pings = PingRounds(pings)
         self._arbiter = ArbiterLink(config.arbiter, keys, place.bind, log.note, self._count_refusal)
-        ties = msgspec.structs.replace(config.ties(), pings=pings.can_tell)
+        ties = msgspec.structs.replace(config.ties(), pings=pings.has_external_address)
         self._node = HeartbeatNode(
             place.name, config.nodes, config.timing(), config.settings(), saved, message_max, ties
         )
@@ -79,10 +79,10 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         self._watch.begin(links, self._config.nodes)
         await self._streams.listen(links)
 
-    def _begun(self) -> None:
+    def _start_background_work(self) -> None:
         self._pings.begin()
         self._probes.begin()
-        self._arbiter.begin(lambda answer: self.give(ArbiterSaid(answer)))
+        self._arbiter.begin(lambda answer: self.queue_event(ArbiterSaid(answer)))
         self._meter.begin()
 
     def _close(self) -> None:
@@ -94,14 +94,14 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
 
     # ha.cf and authkeys
 
-    def _read_files(self, take: TakeFiles) -> Ready | FilesTaken:
+    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
         place, links = self._place, tuple(self._watch.links)
-        running = FilesInForce(
+        running = ActiveConfig(
             place.name, place.bind, place.directories, self._config, self._keys.keys, links, self._watch.only_ipv4
         )
-        return read_again(take, running, self._lock, lambda config: self._open_pings(config, self._log))
+        return prepare_reload(take, running, self._lock, lambda config: self._open_pings(config, self._log))
 
-    def _take(self, ready: Ready, take: TakeFiles) -> None:
+    def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
         timing = None if ready.config.timing() == self._config.timing() else ready.config.timing()
         self._notice_pause()  # using the old timeouts
         self._config = ready.config
@@ -111,16 +111,18 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         self._watch.begin(ready.links.perform(), ready.config.nodes)
         self._links_renewed()
         if ready.keys != self._keys.keys:
-            self._keys.take(ready.keys)
-            self._arbiter.take(ready.keys)
+            self._keys.set_keys(ready.keys)
+            self._arbiter.set_keys(ready.keys)
         if ready.pings is not None:
             self._pings.replace(ready.pings)
-        self.give(Reconfigured(ready.config.nodes, None if ready.pings is None else ready.pings.can_tell, timing))
+        self.queue_event(
+            Reconfigured(ready.config.nodes, None if ready.pings is None else ready.pings.has_external_address, timing)
+        )
         if isinstance(take.change, MeasureTimes):
             self._meter.switch(on=take.change.on)
 
-    async def _now(self) -> NodeNow:
-        now = self._node_now(links_now(self._config, self._watch.links, self._streams))
+    async def _snapshot(self) -> NodeNow:
+        now = self._node_now(link_snapshots(self._config, self._watch.links, self._streams))
         times = TimesNow(self._config.keepalive, self._config.deadtime, self._meter.days)
         return msgspec.structs.replace(now, times=times)
 
@@ -131,7 +133,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
             # Several pings must fit into half of deadtime.
             min(EVERY_MS_MAX, max(config.keepalive, config.deadtime // 8)),
             log.note,
-            lambda asked_at: self.give(AddressAnswered(asked_at)),
+            lambda asked_at: self.queue_event(AddressAnswered(asked_at)),
             self._watch.is_peers_address,
         )
 
@@ -151,13 +153,13 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         self._probes.me = self._node.me
         return effects
 
-    def _turned(self) -> None:
+    def _after_events(self) -> None:
         rested, self._watch.rest_ms = self._watch.rest_ms, self._node.rest_ms
         if rested and not self._watch.rest_ms:
             self._watch.catch_up()
 
-    def _look(self, now: Milliseconds) -> None:
-        self._watch.look(now)
+    def _check_links(self, now: Milliseconds) -> None:
+        self._watch.check_links(now)
         silence = max(self._config.warntime, 2 * self._config.keepalive)
         self._streams.close_silent(Milliseconds(now - silence))
 
@@ -165,8 +167,10 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         if name.startswith(DETECTOR_TIMERS) and self._node.would_lose(name, boot_clock()):
             self._watch.catch_up()  # a peer's heartbeat may be waiting in the socket
 
-    def _tell_will(self, now: Milliseconds) -> None:
-        self._will.keep(self._place.name, self._watch.links, now, understood=self._node.last_words_understood)
+    def _update_crash_announcer(self, now: Milliseconds) -> None:
+        self._crash_announcer.refresh(
+            self._place.name, self._watch.links, now, understood=self._node.last_words_understood
+        )
 
     def _echo_peers(self) -> tuple[str, ...]:
         return tuple(peer.name for peer in self._node.hears) if self._node.echo_understood else ()
@@ -195,21 +199,21 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
             return
         if isinstance(packet, Echo):
             if packet.to == self._place.name and not opened.repeated:
-                self._meter.came(packet)
+                self._meter.on_echo(packet)
             return
         if isinstance(packet, SizeProbe | SizeReport):
             if opened.sender.name != self._place.name:
-                self._probes.came(link, packet, len(data), source[0])
+                self._probes.on_packet(link, packet, len(data), source[0])
             return
         if isinstance(packet, Heartbeat):
             self._watch.knows_ipv6[opened.sender.name] = packet.understands >= UNDERSTANDS_IPV6
         now = boot_clock()
         if not isinstance(packet, LastWord):  # a crash announcement does not show that the peer is alive
             hears_me = self._me in packet.hears if link.directed and isinstance(packet, Heartbeat) else None
-            self._watch.heard(link, opened.sender.name, source[0], now, hears_me=hears_me)
-            self._streams.heard(link, opened.sender, now)
+            self._watch.record_datagram(link, opened.sender.name, source[0], now, hears_me=hears_me)
+            self._streams.on_peer_seen(link, opened.sender, now)
         if not opened.repeated:
-            self.give(DatagramReceived(packet, link.name))
+            self.queue_event(DatagramReceived(packet, link.name))
 
     # effects
 

@@ -14,7 +14,7 @@ from ipc.units import Milliseconds
 from ipc.version import VERSION
 
 
-def node_now(
+def node_snapshot(
     nodes: tuple[str, ...],
     links: Iterable[tuple[LinkNow, bool]],
     state: Path,
@@ -28,13 +28,13 @@ def node_now(
     return NodeNow(VERSION, clock_ms, nodes, ipv4, disk_trouble(state), refused, deaths, ipv6)
 
 
-def links_now(config: HaConfig, links: Iterable[UdpLink], streams: StreamHub) -> Iterator[tuple[LinkNow, bool]]:
+def link_snapshots(config: HaConfig, links: Iterable[UdpLink], streams: StreamHub) -> Iterator[tuple[LinkNow, bool]]:
     """Yield the state of each configured link and its TCP streams, and whether the link uses IPv6."""
     since = Milliseconds(boot_clock() - config.deadtime)
     for link in links:
         if not link.retired:
             named = tuple(address for address, _ in link.targets if link.directed)
-            heard, connected = link.peers_heard(since), streams.peers_beside(link)
+            heard, connected = link.peers_heard(since), streams.connected_peers(link)
             yield LinkNow(link.name, link.local, heard, connected, named, link.narrow_paths()), link.plan.is_ipv6
 
 

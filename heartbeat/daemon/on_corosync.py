@@ -7,7 +7,7 @@ from typing import assert_never
 
 import msgspec
 
-from heartbeat.addresses import plain, with_port
+from heartbeat.addresses import canonical_address, with_port
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.corosync import last_words, ring_files
@@ -29,8 +29,8 @@ from heartbeat.corosync.node import CorosyncNode
 from heartbeat.corosync.running import Ring, RingUnusable
 from heartbeat.crypto.datagram_seal import DatagramRefused
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.reload import FilesInForce, Ready, read_again
-from heartbeat.daemon.shell import LayerShell, NodePlace
+from heartbeat.daemon.reload import ActiveConfig, PreparedReload, prepare_reload
+from heartbeat.daemon.shell import BaseDaemon, LocalNode
 from heartbeat.events import DurableState, LayerEffect
 from heartbeat.file_changes import FilesTaken, NodeNow, PutRingFiles, TakeFiles
 from heartbeat.messages import LinkStatus, Member, Status
@@ -55,14 +55,14 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgpack_decoder(GroupMessage)
 
 
-class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
+class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
     """The heartbeat daemon of a node that uses Corosync as its cluster stack."""
 
     PAUSE_ADVICE = "increase totem.token in corosync.conf to tolerate longer pauses"
 
     def __init__(
         self,
-        place: NodePlace,
+        place: LocalNode,
         config: HaConfig,
         keys: AuthKeys,
         saved: DurableState,
@@ -75,7 +75,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         self._file = config
         self._ring = ring
         self._node = CorosyncNode(place.name, ring.settings, config.initdead, config.settings(), saved, message_max)
-        super().__init__(place, _in_force(config, ring), keys, self._node, log, command_of, last_words.__file__)
+        super().__init__(place, _effective_config(config, ring), keys, self._node, log, command_of, last_words.__file__)
         self._waiting_max = WAITING_MESSAGES_MAX * message_max
         self._links = RingLinks(place.name, config.udpport, self._streams)
         self._hears: tuple[Member, ...] = ()
@@ -89,19 +89,19 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         """The time of Corosync's last response, or None if there is no silence left to report to the core."""
 
     def _owner(self) -> Owner:
-        return Owner(asyncio.get_running_loop(), self._priority, lambda reason: self.give(CorosyncEnded(reason)))
+        return Owner(asyncio.get_running_loop(), self._priority, lambda reason: self.queue_event(CorosyncEnded(reason)))
 
     async def _open(self) -> None:
-        self._take_addresses()
+        self._update_addresses()
         await self._streams.listen(list(self._links.links.values()))
         for note in self._other_engine.open(self._config.udpport):
             self.note(note)
 
-    def _begun(self) -> None:
+    def _start_background_work(self) -> None:
         self._handles = [
-            QuorumHandle(self._owner(), self.give, self._answered, lambda: self._config.keepalive),
+            QuorumHandle(self._owner(), self.queue_event, self._answered, lambda: self._config.keepalive),
             RingHandle(self._owner(), self._place.name, self._reloaded, self._linked),
-            GroupHandle(LAST_WORDS_GROUP, self._owner(), self._last_word, lambda _: None),
+            GroupHandle(LAST_WORDS_GROUP, self._owner(), self._on_crash_announcement, lambda _: None),
         ]
         for handle in self._handles:
             handle.begin()
@@ -138,33 +138,33 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
     def _decide(self, event: CorosyncEvent, now: Milliseconds) -> list[LayerEffect | GroupEffect]:
         return self._node.handle(event, now)
 
-    def _turned(self) -> None:
+    def _after_events(self) -> None:
         if self._node.hears != self._hears:
-            self._look(self._alive_at)
+            self._check_links(self._alive_at)
 
-    def _look(self, now: Milliseconds) -> None:
+    def _check_links(self, now: Milliseconds) -> None:
         self._hears = self._node.hears
         self._links.keep_streams(self._hears, now)
 
-    def _tell_will(self, now: Milliseconds) -> None:
-        self._will.keep(self._place.name, (), now, understood=True)
+    def _update_crash_announcer(self, now: Milliseconds) -> None:
+        self._crash_announcer.refresh(self._place.name, (), now, understood=True)
 
     def _group_changed(self, event: GroupChanged | RingChanged) -> None:
         if isinstance(event, RingChanged):
-            self._look_again()
-        self.give(event)
+            self._wake_handles()
+        self.queue_event(event)
 
-    def _look_again(self) -> None:
+    def _wake_handles(self) -> None:
         for handle in self._handles:
             handle.wake()
 
     def _delivered(self, sender: Process, data: bytes) -> None:
         try:
-            self.give(GroupDelivered(sender, _decode(data)))
+            self.queue_event(GroupDelivered(sender, _decode(data)))
         except msgspec.MsgspecError as error:
             self._refuse(sender, f"malformed message in the Corosync process group: {str(error)[:200]!a}")
 
-    def _last_word(self, speaker: Process, data: bytes) -> None:
+    def _on_crash_announcement(self, speaker: Process, data: bytes) -> None:
         try:
             opened = self._keys.open(data, LAST_WORDS_GROUP)
             word = from_msgpack(opened.payload, LastWord)
@@ -175,7 +175,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
             return
         # The next announcement may be delayed while a ring forms.
         holds_ms = word.holds_ms and word.holds_ms + self._config.deadtime
-        self.give(LastWordHeard(msgspec.structs.replace(word, holds_ms=holds_ms)))
+        self.queue_event(LastWordHeard(msgspec.structs.replace(word, holds_ms=holds_ms)))
 
     def _refuse(self, sender: Process, reason: str) -> None:
         address = next(iter(self._ring.addresses.get(sender.node, {}).values()), f"node {sender.node}")
@@ -190,7 +190,9 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
             beat = from_msgpack(self._keys.open(data, "heartbeat").payload, Heartbeat)
         except (DatagramRefused, msgspec.MsgspecError):
             return None
-        self._met_other_engine(beat.sender.name, "heartbeat", (plain(source[0]), source[1]), gives_way=beat.quorate)
+        self._met_other_engine(
+            beat.sender.name, "heartbeat", (canonical_address(source[0]), source[1]), gives_way=beat.quorate
+        )
         if self._me is None or beat.understands < UNDERSTANDS_ENGINES:
             return None
         return self._keys.seal(OtherEngine(self._me, beat.sender, "corosync"))
@@ -198,7 +200,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
     # Corosync's configuration
 
     def _reloaded(self, ring: Ring | RingUnusable) -> None:
-        self._look_again()
+        self._wake_handles()
         if isinstance(ring, RingUnusable):
             self.note(Note("error", "config.refused", f"{ring}; keeping the previous node list"))
             return
@@ -207,45 +209,45 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         self._notice_pause()  # using the old timeouts
         self._answered_at = None  # the old polling interval could count as a pause
         self._ring = ring
-        self._config = _in_force(self._file, ring)
+        self._config = _effective_config(self._file, ring)
         self._retime()
-        self._take_addresses()
+        self._update_addresses()
         self._listen(list(self._links.links.values()))
-        self.give(ring.settings)
+        self.queue_event(ring.settings)
         text = (
             f"Corosync configuration reloaded: nodes {', '.join(self._config.nodes)}; deadtime "
             f"{self._config.deadtime} ms"
         )
         self.note(Note("notice", "config.taken", text))
 
-    def _take_addresses(self) -> None:
-        self._links.take({node.name: self._ring.addresses[node.id] for node in self._ring.settings.nodes})
+    def _update_addresses(self) -> None:
+        self._links.set_addresses({node.name: self._ring.addresses[node.id] for node in self._ring.settings.nodes})
 
     def _linked(self, connected: Connected) -> None:
         nodes = self._ring.settings.nodes
         self._links.connected = {node.name: connected[node.id] for node in nodes if node.id in connected}
-        self._look(boot_clock())
+        self._check_links(boot_clock())
 
     # ha.cf and authkeys
 
-    def _read_files(self, take: TakeFiles) -> Ready | FilesTaken:
+    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
         place = self._place
         if isinstance(take.change, PutRingFiles):
-            problems = ring_files.put(take.change, place.name, self._lock, trial=take.trial)
+            problems = ring_files.replace_files(take.change, place.name, self._lock, trial=take.trial)
             changes = () if problems else (f"{ring_files.CONF}: replaced",)
             return FilesTaken(
                 take.number, not problems, changes, problems=problems, keys=self._lock.show(self._keys.keys)
             )
-        running = FilesInForce(place.name, place.bind, place.directories, self._file, self._keys.keys, ())
-        return read_again(take, running, self._lock, None)
+        running = ActiveConfig(place.name, place.bind, place.directories, self._file, self._keys.keys, ())
+        return prepare_reload(take, running, self._lock, None)
 
-    def _take(self, ready: Ready, take: TakeFiles) -> None:
+    def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
         self._file = ready.config
-        self._config = _in_force(ready.config, self._ring)
+        self._config = _effective_config(ready.config, self._ring)
         if ready.keys != self._keys.keys:
-            self._keys.take(ready.keys)
+            self._keys.set_keys(ready.keys)
 
-    async def _now(self) -> NodeNow:
+    async def _snapshot(self) -> NodeNow:
         ring = await asyncio.to_thread(ring_files.ring_now)
         return msgspec.structs.replace(self._node_now(self._links.now()), ring=ring)
 
@@ -280,7 +282,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         text = f"Leaving the Corosync process group: the send queue exceeds {self._waiting_max} bytes"
         self.note(Note("error", "group.overrun", text))
         self._leave_group()
-        self.give(GroupChanged(()))
+        self.queue_event(GroupChanged(()))
 
     # status
 
@@ -295,7 +297,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         return msgspec.structs.replace(status, commands=commands)
 
 
-def _in_force(file: HaConfig, ring: Ring) -> HaConfig:
+def _effective_config(file: HaConfig, ring: Ring) -> HaConfig:
     """Return the ha.cf settings with the nodes and timeouts replaced by Corosync's."""
     return replace(
         file,

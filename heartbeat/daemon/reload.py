@@ -19,8 +19,8 @@ from heartbeat.config.comparison import compare_config, compare_keys
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, with_times, without_node
 from heartbeat.config.links import Ucast
-from heartbeat.crypto.key_box import BadBox, KeyLock
-from heartbeat.daemon.watchdog_feeder import kept
+from heartbeat.crypto.key_box import BadBox, WrappingKeyPair
+from heartbeat.daemon.watchdog_feeder import load_reset_promise
 from heartbeat.file_changes import (
     AddKey,
     AddNode,
@@ -46,7 +46,7 @@ from ipc.whole_files import replace_file
 
 
 @dataclass(frozen=True, slots=True)
-class FilesInForce:
+class ActiveConfig:
     """The configuration, keys and open links that the daemon is currently using."""
 
     node: str
@@ -60,7 +60,7 @@ class FilesInForce:
 
 
 @dataclass(frozen=True, slots=True)
-class Ready:
+class PreparedReload:
     """A validated configuration whose sockets are open, ready for the daemon to apply."""
 
     config: HaConfig
@@ -77,9 +77,9 @@ class Ready:
             self.pings.close()
 
 
-def read_again(
-    take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings] | None
-) -> Ready | FilesTaken:
+def prepare_reload(
+    take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair, open_pings: Callable[[HaConfig], Pings] | None
+) -> PreparedReload | FilesTaken:
     """Apply any requested edit to the files and prepare the resulting configuration. This may block.
 
     Return a final reply instead for a dry run or an error. `open_pings` is None on Corosync, which has no ping nodes.
@@ -113,11 +113,16 @@ def read_again(
         return FilesTaken(take.number, ok=False, problems=(f"{directory}: cannot be written: {error.strerror}",))
     config = compare_config(running.config, checked.config, times=isinstance(take.change, SetTimes)).config
     pings = None if open_pings is None or config.ping == running.config.ping else open_pings(config)
-    return Ready(config, checked.keys, links, pings, answer)
+    return PreparedReload(config, checked.keys, links, pings, answer)
 
 
 def _answer(
-    take: TakeFiles, running: FilesInForce, checked: CheckedFiles, config: HaConfig, keys: AuthKeys, lock: KeyLock
+    take: TakeFiles,
+    running: ActiveConfig,
+    checked: CheckedFiles,
+    config: HaConfig,
+    keys: AuthKeys,
+    lock: WrappingKeyPair,
 ) -> FilesTaken:
     compared = compare_config(running.config, config, times=isinstance(take.change, SetTimes))
     changes = (*compared.changes, *compare_keys(running.keys, keys))
@@ -134,7 +139,7 @@ def _answer(
     )
 
 
-def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
+def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
     """Yield the risks that apply to a restart but not to a reload, which keeps the watchdog and any needed link."""
     since = Milliseconds(boot_clock() - running.config.deadtime)
     heard = [(link, name) for link in running.links for name, last in list(link.heard.items()) if last.at >= since]
@@ -145,14 +150,14 @@ def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
                 f"ha.cf on {running.node} has none of the links that currently connect it to "
                 f"{', '.join(sorted(lost))}: add the new links on all nodes and reload them first"
             )
-    if file.watchdog is None and kept(running.directories.run):
+    if file.watchdog is None and load_reset_promise(running.directories.run):
         yield (
             f"ha.cf on {running.node} has no watchdog, but the cluster relies on it to fence that node: "
             "restore the line, or first configure a fencing device and set fencing-watchdog-timeout=0"
         )
 
 
-def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mapping[str, bytes]:
+def _changed(change: FileChange, running: ActiveConfig, lock: WrappingKeyPair) -> Mapping[str, bytes]:
     """Return the edited content by file name, or nothing if no edit is needed. Raises CannotChange or BadBox."""
     if isinstance(change, RemoveNode) and change.node == running.node:
         return {}  # the removed node needs its own file until it has left
@@ -180,7 +185,7 @@ def _edited(path: Path, edit: Callable[[bytes], bytes]) -> Mapping[str, bytes]:
     return {} if new == data else {path.name: new}
 
 
-def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, running: FilesInForce) -> bytes:
+def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, running: ActiveConfig) -> bytes:
     text = data.decode("utf-8", errors="surrogateescape")
     match change:
         case AddNode(node, addresses):
@@ -213,7 +218,7 @@ def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
     return {"keepalive": keepalive, "warntime": warntime, "deadtime": deadtime, "initdead": initdead}
 
 
-def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
+def _addresses(change: RemoveNode, running: ActiveConfig) -> set[str]:
     """Return the addresses and host names of a node that is being removed, excluding any that another node uses."""
     heard = [(name, each.address) for link in running.links for name, each in list(link.heard.items())]
     found = {address for name, address in heard if name == change.node} | set(change.addresses)
@@ -226,7 +231,7 @@ def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
 
 
 def changed_keys(
-    data: bytes, keys: AuthKeys | None, change: AddKey | SealWith | DropKeys, node: str, lock: KeyLock
+    data: bytes, keys: AuthKeys | None, change: AddKey | SealWith | DropKeys, node: str, lock: WrappingKeyPair
 ) -> bytes:
     """Return the content of this node's authkeys after a key change. Raises CannotChange or BadBox."""
     if keys is None:
@@ -238,6 +243,6 @@ def changed_keys(
                 raise CannotChange(f"the request contains no copy of key {number} for this node")
             return authkeys_editing.with_key(data, keys, number, lock.open(box))
         case SealWith(number):
-            return authkeys_editing.sealing_with(data, keys, number)
+            return authkeys_editing.with_active_key(data, keys, number)
         case DropKeys(but):
             return authkeys_editing.without_others(data, keys, but)

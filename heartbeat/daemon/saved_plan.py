@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from heartbeat.last_words_plan import LastWordsPlan
+from heartbeat.last_words_plan import CrashAnnouncementPlan
 from ipc.decoding import from_msgpack
 
 _NAME = "last-words.plan"
@@ -18,7 +18,7 @@ _NAME = "last-words.plan"
 class SavedPlan(msgspec.Struct, frozen=True):
     """The data that another process needs to take over from the crash announcer."""
 
-    plan: LastWordsPlan
+    plan: CrashAnnouncementPlan
     environment: dict[bytes, bytes]
     """The daemon's environment. Resources must be stopped in the environment in which they were started."""
     on_corosync: bool
@@ -39,7 +39,9 @@ def load_plan(run: Path) -> SavedPlan | None:
     except FileNotFoundError:
         return None
     except (ValueError, msgspec.DecodeError):
-        return SavedPlan(LastWordsPlan(os.uname().nodename, (), (), (), (), None), dict(os.environb), on_corosync=False)
+        return SavedPlan(
+            CrashAnnouncementPlan(os.uname().nodename, (), (), (), (), None), dict(os.environb), on_corosync=False
+        )
 
 
 def discard_plan(run: Path) -> None:

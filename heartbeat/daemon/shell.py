@@ -21,16 +21,16 @@ import msgspec
 
 from heartbeat.addresses import with_port
 from heartbeat.config.authkeys import AuthKeys
-from heartbeat.config.comparison import worded
+from heartbeat.config.comparison import describe_reload
 from heartbeat.config.engine import CHANGING
 from heartbeat.config.ha_cf import HaConfig
-from heartbeat.crypto.key_box import KeyLock
+from heartbeat.crypto.key_box import WrappingKeyPair
 from heartbeat.daemon.control import ControlSocket
 from heartbeat.daemon.key_ring import KeyRing
-from heartbeat.daemon.last_words_process import LastWordsProcess
+from heartbeat.daemon.last_words_process import CrashAnnouncerProcess
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.node_now import node_now
-from heartbeat.daemon.reload import Ready
+from heartbeat.daemon.node_now import node_snapshot
+from heartbeat.daemon.reload import PreparedReload
 from heartbeat.daemon.reload_guard import OVERRIDE, ask_member_keys, counts_votes_by_ha_cf, key_risks, vote_risks
 from heartbeat.daemon.state_file import write_state
 from heartbeat.daemon.watchdog_feeder import WatchdogFeeder
@@ -75,22 +75,22 @@ OwnEvent = TypeVar("OwnEvent")
 OwnEffect = TypeVar("OwnEffect")
 
 EVENTS_PER_TURN = 64
-WILL_MS = 500
+CRASH_PLAN_REFRESH_MS = 500
 """The interval between updates of the crash announcer's plan. A short deadtime reduces it."""
 
-MISTAKE = 70
+INTERNAL_ERROR = 70
 """The exit code for an internal error (EX_SOFTWARE in sysexits.h)."""
 
 FAREWELL = "crmsh.tools.farewell"
 """The program that stops a removed node and prevents it from rejoining."""
 
 STALLS_MAX = 16
-PAUSES_TOLD_MS = 600_000
+PAUSE_WARNING_INTERVAL_MS = 600_000
 """Within this time after a pause warning, only a longer pause is reported."""
 
 
 @dataclass(frozen=True, slots=True)
-class NodePlace:
+class LocalNode:
     """The local node's name, directories and bind address."""
 
     name: str
@@ -101,7 +101,7 @@ class NodePlace:
     """Whether the node has the machine's host name. Only then may it reboot the machine."""
 
 
-class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
+class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
     """The base class of the heartbeat daemon. Subclasses implement communication for one cluster stack."""
 
     PAUSE_ADVICE: ClassVar[str]
@@ -109,7 +109,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
 
     def __init__(
         self,
-        place: NodePlace,
+        place: LocalNode,
         config: HaConfig,
         keys: AuthKeys,
         layer: MessagingLayer[OwnEffect],
@@ -136,15 +136,15 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         """Whether the node is stopping because its peers use the other cluster stack."""
         self._priority = config.rtprio or PRIORITY_DEFAULT if config.realtime else None
         self._disk = ThreadPoolExecutor(1, thread_name_prefix="disk")
-        self._children = Children(place.directories, command_of, log.children, self.give, log.note)
-        self._will = LastWordsProcess(place.directories, self._priority, log, speaker)
-        self._will_at = 0
+        self._children = Children(place.directories, command_of, log.children, self.queue_event, log.note)
+        self._crash_announcer = CrashAnnouncerProcess(place.directories, self._priority, log, speaker)
+        self._crash_plan_due_at = 0
         self._control = ControlSocket(self)
         self._streams = StreamHub(
-            keys, config.streamport, config.deadtime, self.give, self._count_refusal, os.urandom, config.engine
+            keys, config.streamport, config.deadtime, self.queue_event, self._count_refusal, os.urandom, config.engine
         )
-        self._keys = KeyRing(keys, self._streams, self._will)
-        self._lock = KeyLock()
+        self._keys = KeyRing(keys, self._streams, self._crash_announcer)
+        self._lock = WrappingKeyPair()
         self._taking = asyncio.Lock()
         self._reloads: set[asyncio.Task[FilesTaken]] = set()
         self._ended: asyncio.Future[EndHeartbeat] | None = None
@@ -158,7 +158,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         """Open the sockets for communication with the other nodes. Raises OSError."""
 
     @abstractmethod
-    def _begun(self) -> None:
+    def _start_background_work(self) -> None:
         """Start background activity once the core's first event is queued."""
 
     @abstractmethod
@@ -184,30 +184,30 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         """Perform an effect that is specific to this cluster stack."""
 
     @abstractmethod
-    def _turned(self) -> None:
+    def _after_events(self) -> None:
         """Do any stack-specific work after a batch of events."""
 
     @abstractmethod
-    def _look(self, now: Milliseconds) -> None:
+    def _check_links(self, now: Milliseconds) -> None:
         """Check the links and streams. Called several times per deadtime."""
 
     def _before_timer(self, name: str) -> None:
         """Queue any events that must be handled before the named timer fires."""
 
     @abstractmethod
-    def _tell_will(self, now: Milliseconds) -> None:
+    def _update_crash_announcer(self, now: Milliseconds) -> None:
         """Send the current plan to the crash announcer."""
 
     @abstractmethod
-    def _read_files(self, take: TakeFiles) -> Ready | FilesTaken:
+    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
         """Read and validate the configuration files. Called in a worker thread."""
 
     @abstractmethod
-    def _take(self, ready: Ready, take: TakeFiles) -> None:
+    def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
         """Switch to a prepared configuration."""
 
     @abstractmethod
-    async def _now(self) -> NodeNow:
+    async def _snapshot(self) -> NodeNow:
         """Return the snapshot of this node that is included in the reply to a trial reload."""
 
     @abstractmethod
@@ -226,14 +226,14 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         Raises OSError if startup fails.
         """
         loop = asyncio.get_running_loop()
-        loop.set_exception_handler(self._broken)
+        loop.set_exception_handler(self._on_uncaught_exception)
         self._ended = loop.create_future()
         await self._watchdog.await_promised_reset()
         await self._open()
         server = await unix.serve(self._place.directories.heartbeat_socket, self._control.serve)
         for number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(number, self.give, StopNodeAsked(f"signal {number.name}"))
-        loop.add_signal_handler(signal.SIGHUP, self._hung_up)
+            loop.add_signal_handler(number, self.queue_event, StopNodeAsked(f"signal {number.name}"))
+        loop.add_signal_handler(signal.SIGHUP, self._on_sighup)
         if self._config.realtime:
             for note in become_realtime(self._config.rtprio):
                 self.note(note)
@@ -241,9 +241,9 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         gc.freeze()  # later collections skip the objects created at startup
         self._watchdog.arm(self._config, is_machine=self._place.is_machine)
         self._alive_at = boot_clock()
-        self.give(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms))
+        self.queue_event(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms))
         self._tick()
-        self._begun()
+        self._start_background_work()
         ready()
         try:
             end = await self._ended
@@ -261,7 +261,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         """
         if end.code == 0:
             await self._children.end_all()
-            self._will.dismiss()
+            self._crash_announcer.dismiss()
             self._watchdog.node_left()
         return end.code
 
@@ -270,9 +270,9 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._log.reopen()
         reopen_output()
         self._children.reopen_logs()
-        self._will.reopen_log()
+        self._crash_announcer.reopen_log()
 
-    def _hung_up(self) -> None:
+    def _on_sighup(self) -> None:
         task = asyncio.get_running_loop().create_task(self.reload(TakeFiles()))
         self._reloads.add(task)
         task.add_done_callback(self._reloads.discard)
@@ -280,13 +280,13 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
     async def reload(self, take: TakeFiles) -> FilesTaken:
         """Reload ha.cf and authkeys on this node only, unless that would disconnect it or lose quorum."""
         if take.force or take.trial or take.change is not None:
-            return await self.take_files(take)
-        # The query includes a trial on this node, so it must not run under the lock that `take_files` holds.
+            return await self.apply_files(take)
+        # The query includes a trial on this node, so it must not run under the lock that `apply_files` holds.
         reported = await asyncio.to_thread(ask_member_keys, self._place.directories, self._keys.keys)
         by_ha_cf = await asyncio.to_thread(counts_votes_by_ha_cf, self._place.directories)
-        return await self.take_files(take, lambda ready: self._reload_risks(ready, reported, by_ha_cf=by_ha_cf))
+        return await self.apply_files(take, lambda ready: self._reload_risks(ready, reported, by_ha_cf=by_ha_cf))
 
-    def _reload_risks(self, ready: Ready, reported: Mapping[str, Keys], *, by_ha_cf: bool) -> list[str]:
+    def _reload_risks(self, ready: PreparedReload, reported: Mapping[str, Keys], *, by_ha_cf: bool) -> list[str]:
         members = () if self._layer.view is None else self._layer.view.names
         old, new = self._lock.show(self._keys.keys), self._lock.show(ready.keys)
         risks = key_risks(self._place.name, members, old, new, reported)
@@ -294,7 +294,9 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             risks += vote_risks(members, self._config.nodes, ready.config.nodes)
         return risks
 
-    async def take_files(self, take: TakeFiles, risks_of: Callable[[Ready], list[str]] = lambda _: []) -> FilesTaken:
+    async def apply_files(
+        self, take: TakeFiles, risks_of: Callable[[PreparedReload], list[str]] = lambda _: []
+    ) -> FilesTaken:
         """Apply ha.cf and authkeys, after the requested change if there is one, unless `risks_of` finds a risk.
 
         A request without a change also reopens the log files. Log rotation relies on a trial doing so.
@@ -303,27 +305,27 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             self._reopen_logs()
         async with self._taking:
             ready = await asyncio.to_thread(self._read_files, take)
-            if isinstance(ready, Ready) and (risks := risks_of(ready)):
+            if isinstance(ready, PreparedReload) and (risks := risks_of(ready)):
                 ready.discard()
                 ready = FilesTaken(take.number, ok=False, problems=(*risks, OVERRIDE))
-            answer = ready.answer if isinstance(ready, Ready) else ready
-            if isinstance(ready, Ready):
-                self._take(ready, take)
+            answer = ready.answer if isinstance(ready, PreparedReload) else ready
+            if isinstance(ready, PreparedReload):
+                self._apply_config(ready, take)
         if take.trial:
-            return msgspec.structs.replace(answer, now=await self._now())
+            return msgspec.structs.replace(answer, now=await self._snapshot())
         level: Level = "notice" if answer.ok else "error"
-        for text in worded(answer):
+        for text in describe_reload(answer):
             self.note(Note(level, "config.taken" if answer.ok else "config.refused", text))
         if answer.ok and take.change == RemoveNode(self._place.name, ends=True):
             self.note(
                 Note("notice", "node.removed", "this node was removed from the cluster and is stopping permanently")
             )
-            self._children.run_apart(FAREWELL)
+            self._children.run_detached(FAREWELL)
         return answer
 
     def _node_now(self, links: Iterable[tuple[LinkNow, bool]]) -> NodeNow:
-        refused, deaths = self._refusals.just_now(boot_clock()), tuple(self._children.deaths.values())
-        now = node_now(self._config.nodes, links, self._place.directories.state, refused, deaths)
+        refused, deaths = self._refusals.recent(boot_clock()), tuple(self._children.deaths.values())
+        now = node_snapshot(self._config.nodes, links, self._place.directories.state, refused, deaths)
         return msgspec.structs.replace(
             now, watchdog=self._watchdog.now(), stalls=self._stalls, lost_after_ms=self._lost_after_ms
         )
@@ -347,23 +349,23 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
 
     # events
 
-    def give(self, event: LayerEvent | OwnEvent) -> None:
+    def queue_event(self, event: LayerEvent | OwnEvent) -> None:
         """Queue an event for the core."""
         self._queue.append(event)
         if not self._turn_planned:
             self._turn_planned = True
-            asyncio.get_running_loop().call_soon(self._turn)
+            asyncio.get_running_loop().call_soon(self._process_events)
 
-    def _turn(self) -> None:
+    def _process_events(self) -> None:
         self._turn_planned = False
         self._notice_pause()
         for _ in range(min(len(self._queue), EVENTS_PER_TURN)):
             self._handle(self._queue.popleft())
-        self._keep_will()
-        self._turned()
+        self._update_crash_announcer_if_due()
+        self._after_events()
         if self._queue and not self._turn_planned:
             self._turn_planned = True
-            asyncio.get_running_loop().call_soon(self._turn)
+            asyncio.get_running_loop().call_soon(self._process_events)
 
     def _notice_pause(self) -> None:
         """Detect a pause of this process and report it to the core ahead of all queued events.
@@ -379,7 +381,9 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             self._stalls = (*longer, Stall(int(time.time()), gap))[-STALLS_MAX:]
         if gap > self._pause_ms:
             self._handle(Paused(gap))
-        elif gap > deadtime // 2 and (gap > self._pause_told[1] or now > self._pause_told[0] + PAUSES_TOLD_MS):
+        elif gap > deadtime // 2 and (
+            gap > self._pause_told[1] or now > self._pause_told[0] + PAUSE_WARNING_INTERVAL_MS
+        ):
             self._pause_told = now, gap
             text = (
                 f"{self._place.name} was paused for up to {gap} ms, and a node is declared lost after "
@@ -391,15 +395,15 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
     def _tick(self) -> None:
         """Run the periodic checks. They run four times per deadtime, so a longer gap proves that the process paused."""
         self._notice_pause()
-        self._look(self._alive_at)
+        self._check_links(self._alive_at)
         self._timers["shell.tick"] = asyncio.get_running_loop().call_later(self._lost_after_ms / 4000, self._tick)
 
-    def _keep_will(self) -> None:
+    def _update_crash_announcer_if_due(self) -> None:
         """Update the crash announcer if an update is due. Doing so between events avoids an extra timer wake-up."""
         now = self._alive_at
-        if now >= self._will_at:
-            self._will_at = now + min(WILL_MS, self._config.deadtime // 4)
-            self._tell_will(now)
+        if now >= self._crash_plan_due_at:
+            self._crash_plan_due_at = now + min(CRASH_PLAN_REFRESH_MS, self._config.deadtime // 4)
+            self._update_crash_announcer(now)
 
     def _listen(self, links: Sequence[StreamLink]) -> None:
         """Update the TCP listeners after the links have changed."""
@@ -418,7 +422,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
 
         self._listening = asyncio.get_running_loop().create_task(listen())
 
-    def _broken(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    def _on_uncaught_exception(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         """Handle an uncaught exception: log an I/O error, and exit on a bug.
 
         Peers and child processes can handle a crash, but continuing after a partly handled event would be unsafe.
@@ -431,7 +435,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self.note(Note("critical", "shell.mistake", f"heartbeat is exiting because of an internal error: {text}"))
         self._log.close()
         traceback.print_exception(error)
-        os._exit(MISTAKE)
+        os._exit(INTERNAL_ERROR)
 
     def _handle(self, event: LayerEvent | OwnEvent) -> None:
         if self._ended is None or self._ended.done():
@@ -442,7 +446,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._had_quorum = self._had_quorum or self._layer.quorum.quorate
         if self._layer.me != self._me:
             self._me = self._layer.me
-            self._keys.new_life(self._me)
+            self._keys.set_incarnation(self._me)
         for effect in effects:
             self._perform(effect)
 
@@ -459,7 +463,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             self._gives_way = True
             text = f"{reason}. Stopping this node; set the same engine in ha.cf on all nodes"
             self.note(Note("critical", "engine.other", text, {"peer": name}))
-            self.give(StopNodeAsked(reason))
+            self.queue_event(StopNodeAsked(reason))
 
     def _count_refusal(self, source: str, reason: str) -> None:
         note = self._refusals.count(source, reason, boot_clock())
@@ -518,7 +522,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._before_timer(name)
         if name.startswith(SUPERVISOR_TIMERS):
             self._queue.extend(self._children.starvation())
-        self.give(TimerFired(name))
+        self.queue_event(TimerFired(name))
 
     def _persist(self, effect: Persist) -> None:
         loop = asyncio.get_running_loop()
@@ -530,7 +534,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
                 event = Persisted(effect.token)
             except OSError as error:
                 event = PersistFailed(effect.token, f"{self._place.directories.state}: {error.strerror}")
-            loop.call_soon_threadsafe(self.give, event)
+            loop.call_soon_threadsafe(self.queue_event, event)
 
         self._disk.submit(write)
 
@@ -557,7 +561,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         is_encrypted = all(key.method == "aes256-gcm" for key in self._keys.keys.keys.values())
         commands = "off" if not self._config.remote_commands else "on" if is_encrypted else "unencrypted"
         status = msgspec.structs.replace(
-            status, refused=self._refusals.just_now(now), commands=commands, engine=self._config.engine
+            status, refused=self._refusals.recent(now), commands=commands, engine=self._config.engine
         )
         status = self._own_status(status)
         if self._config.watchdog is None:

@@ -18,7 +18,7 @@ from ipc.whole_files import replace_file
 
 FILE = "times.json"
 """The file in the state directory that holds the measurements. It exists only while measurement is enabled."""
-LOOK_MS = 20
+SAMPLE_MS = 20
 """The sampling interval. A pause is measured between two samples, so it can be overestimated by this much."""
 ECHO_MS = 1000
 KEEP_MS = 60_000
@@ -75,23 +75,23 @@ class TimeMeter:
         self._days = (self._days or []) if on else None
         if on:
             self._looked_ms = self._keep_at = _clock_us() // 1000
-            self._look()
+            self._sample()
         else:
-            self._keep()
+            self._schedule_write()
 
     def close(self) -> None:
         """Stop sampling."""
         if self._timer is not None:
             self._timer.cancel()
 
-    def came(self, echo: Echo) -> None:
+    def on_echo(self, echo: Echo) -> None:
         """Reply to an echo request, even if measurement is disabled, or record the round-trip time of a reply."""
         if not echo.is_answer:
             self._send(echo.sender.name, echo.asked_at_us, True)
         elif self._days and (took_us := _clock_us() - echo.asked_at_us) > self._days[-1].round_trip_us:
             self._days[-1].round_trip_us, self._days[-1].peer = took_us, echo.sender.name
 
-    def _look(self) -> None:
+    def _sample(self) -> None:
         assert self._days is not None
         now, wall = _clock_us() // 1000, int(time.time())
         if not self._days or self._days[-1].day != wall // DAY_S:
@@ -100,17 +100,17 @@ class TimeMeter:
         today.measured_ms += gap_ms
         if gap_ms > today.pause_ms:
             today.pause_ms, today.pause_at = gap_ms, wall
-            if gap_ms > 2 * LOOK_MS:
+            if gap_ms > 2 * SAMPLE_MS:
                 self._keep_at = now  # save now, because this pause may get the node fenced
         if now >= self._echo_at and (peers := self._peers()):
             self._echo_at, self._turn = now + ECHO_MS, self._turn + 1
             self._send(peers[self._turn % len(peers)], _clock_us(), False)
         if now >= self._keep_at:
             self._keep_at = now + KEEP_MS
-            self._keep()
-        self._timer = asyncio.get_running_loop().call_later(LOOK_MS / 1000, self._look)
+            self._schedule_write()
+        self._timer = asyncio.get_running_loop().call_later(SAMPLE_MS / 1000, self._sample)
 
-    def _keep(self) -> None:
+    def _schedule_write(self) -> None:
         self._is_unwritten = True
         if self._writing is None or self._writing.done():
             self._writing = asyncio.get_running_loop().create_task(self._write())

@@ -44,7 +44,7 @@ class Watchdog:
     @property
     def timeout_s(self) -> int | None:
         """The watchdog timeout in seconds, or None if the device does not report it."""
-        return self._ask(_GETTIMEOUT, 0)
+        return self._ioctl(_GETTIMEOUT, 0)
 
     @property
     def resets_after_ms(self) -> int:
@@ -72,14 +72,14 @@ class Watchdog:
         before_s = self.timeout_s
         longest = wanted_s if before_s is None else max(wanted_s, before_s)
         for attempt_s in range(wanted_s, longest + 1):
-            real_s = self._ask(_SETTIMEOUT, attempt_s)
+            real_s = self._ioctl(_SETTIMEOUT, attempt_s)
             if real_s is not None and real_s >= WATCHDOG_S_MIN:
                 break
         timeout_s = self.timeout_s
-        pretimeout_s = self._ask(_GETPRETIMEOUT, 0)
+        pretimeout_s = self._ioctl(_GETPRETIMEOUT, 0)
         if timeout_s is not None and pretimeout_s and timeout_s - pretimeout_s < WATCHDOG_S_MIN:
             # The pretimeout is relative to the expiry. With the shorter timeout, it would fire between two feeds.
-            self._ask(_SETPRETIMEOUT, 0)
+            self._ioctl(_SETPRETIMEOUT, 0)
         return timeout_s
 
     def shortcomings(self) -> list[str]:
@@ -109,7 +109,7 @@ class Watchdog:
         with contextlib.suppress(OSError):
             os.close(self._descriptor)
 
-    def _ask(self, request: int, value: int) -> int | None:
+    def _ioctl(self, request: int, value: int) -> int | None:
         """Run an ioctl with an integer argument and return the result, or None if it fails."""
         answer = array.array("i", [value])
         try:

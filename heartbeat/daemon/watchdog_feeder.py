@@ -51,7 +51,7 @@ class WatchdogFeeder:
 
         Feeding the watchdog would keep resources running here while the peers start them.
         """
-        time_ms = kept(self._run)
+        time_ms = load_reset_promise(self._run)
         if not time_ms:
             return
         text = (
@@ -62,7 +62,7 @@ class WatchdogFeeder:
         await asyncio.sleep(time_ms / 1000 + FEED_S)
         text = "The watchdog did not reset this machine and will no longer be used for fencing"
         self._note(Note("error", "watchdog.broken", text))
-        keep(self._run, FAILED)
+        save_reset_promise(self._run, FAILED)
 
     def arm(self, config: HaConfig, *, is_machine: bool) -> None:
         """Arm the watchdog that ha.cf configures. If that fails, continue without it, as classic Heartbeat does."""
@@ -78,16 +78,16 @@ class WatchdogFeeder:
         if self._watchdog is None:
             return
         os.environ[WATCHDOG_VARIABLE] = device  # for the children
-        if kept(self._run) != FAILED:
+        if load_reset_promise(self._run) != FAILED:
             self.resets_after_ms = self._watchdog.resets_after_ms
         self._feed(self._watchdog)
 
     def promise(self, *, given: bool) -> None:
         """Record in the run directory whether the peers rely on this node's watchdog reset."""
         if given:
-            keep(self._run, self.resets_after_ms)
+            save_reset_promise(self._run, self.resets_after_ms)
         else:
-            forget(self._run)
+            clear_reset_promise(self._run)
 
     def node_left(self) -> None:
         """Disarm the watchdog after a clean leave, unless the peers still rely on a reset."""
@@ -105,7 +105,7 @@ class WatchdogFeeder:
             self._watchdog.disarm()
             self._watchdog = None
             if self._node.resets_itself:
-                forget(self._run)
+                clear_reset_promise(self._run)
         self.close()
 
     def close(self) -> None:
@@ -148,7 +148,7 @@ class WatchdogFeeder:
         before_ms = self.resets_after_ms
         announced_ms = max(before_ms, due_ms)
         if self._node.resets_itself:
-            keep(self._run, announced_ms)
+            save_reset_promise(self._run, announced_ms)
         timeout_ms = (watchdog.set_timeout(due_ms // 1000) or 0) * 1000
         if self._node.resets_itself and timeout_ms > announced_ms:
             # The driver has rounded up, and the peers must learn of that timeout first.
@@ -166,17 +166,17 @@ class WatchdogFeeder:
             self._note(Note("warning", "watchdog.outdated", text))
 
 
-def keep(run: Path, watchdog_ms: int) -> None:
+def save_reset_promise(run: Path, watchdog_ms: int) -> None:
     """Record that the peers expect a reset after `watchdog_ms` without feeding. Raises OSError."""
     (run / _FILE).write_text(f"{_BOOT.read_text(encoding='ascii').strip()} {watchdog_ms}\n", encoding="ascii")
 
 
-def forget(run: Path) -> None:
+def clear_reset_promise(run: Path) -> None:
     """Delete the record that the peers rely on a watchdog reset."""
     (run / _FILE).unlink(missing_ok=True)
 
 
-def kept(run: Path) -> int | None:
+def load_reset_promise(run: Path) -> int | None:
     """Return the watchdog timeout in ms that was promised during this boot, FAILED, or None if there is no record."""
     try:
         boot, _, time = (run / _FILE).read_text(encoding="ascii").partition(" ")

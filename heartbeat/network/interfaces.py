@@ -59,7 +59,7 @@ def broadcast_address(device: str) -> str:
 
 def _ipv4(device: str, request: int) -> str:
     try:
-        address = socket.inet_ntoa(_ask(device, request)[4:8])
+        address = socket.inet_ntoa(_ioctl(device, request)[4:8])
     except OSError:
         return ""
     return "" if address == "0.0.0.0" else address
@@ -70,10 +70,10 @@ def mtu_of(device: str, family: socket.AddressFamily) -> int:
     if family == socket.AF_INET6:
         with contextlib.suppress(OSError):
             return int(Path("/proc/sys/net/ipv6/conf", device, "mtu").read_text())
-    return int(struct.unpack_from("=i", _ask(device, _SIOCGIFMTU))[0])
+    return int(struct.unpack_from("=i", _ioctl(device, _SIOCGIFMTU))[0])
 
 
-def _ask(device: str, request: int) -> bytes:
+def _ioctl(device: str, request: int) -> bytes:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         return fcntl.ioctl(sock, request, struct.pack("40s", device.encode()[:15]))[16:]
 
@@ -82,7 +82,7 @@ def is_local(address: str, device: str = "") -> bool:
     """Return whether `address` is a usable local address. `device` is the default zone for a link-local address."""
     if is_ipv6(address):
         bare, zone = without_zone(address), zone_of(address) or device
-        return any(each.is_usable and each.is_meant(bare, zone) for each in ipv6_addresses())
+        return any(each.is_usable and each.matches(bare, zone) for each in ipv6_addresses())
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         try:
             sock.bind((address, 0))
@@ -111,7 +111,7 @@ def look_up(name: str, family: socket.AddressFamily = socket.AF_UNSPEC) -> list[
 
 
 @contextlib.contextmanager
-def uncut(sock: socket.socket) -> Iterator[None]:
+def without_fragmentation(sock: socket.socket) -> Iterator[None]:
     """Temporarily disable fragmentation on a socket and ignore the discovered path MTU."""
     option = _MTU_DISCOVER[sock.family]
     before = sock.getsockopt(*option)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from heartbeat.config.links import Bcast, Link, Mcast, Ucast
-from heartbeat.network.links import LinkError, LinkPlan, UdpLink, open_planned, planned, set_multicast, ucast_ends
+from heartbeat.network.links import LinkError, LinkPlan, UdpLink, open_planned, plan_links, set_multicast, ucast_ends
 
 
 @dataclass(slots=True)
@@ -29,34 +29,34 @@ class LinkChanges:
         for link in self.opened:
             link.close()
 
-    def stays(self, change: Callable[[], None]) -> None:
+    def schedule_update(self, change: Callable[[], None]) -> None:
         """Schedule an update of a link that remains configured."""
         self._stay.append(change)
 
-    def goes(self, link: UdpLink) -> None:
+    def schedule_retirement(self, link: UdpLink) -> None:
         """Schedule the retirement of a link that is no longer configured."""
         self._retired.append(link)
 
 
 def prepare(present: Iterable[UdpLink], links: tuple[Link, ...], bind: str | None) -> LinkChanges:
     """Open any new links and return the pending changes. If this raises LinkError, nothing has changed."""
-    wanted = {_identity(plan): plan for plan in planned(links)}
+    wanted = {_identity(plan): plan for plan in plan_links(links)}
     changes = LinkChanges()
     names = []
     for link in present:
         plan = wanted.pop(_identity(link.plan), None)
         names.append(link.name)
         if plan is None:
-            changes.goes(link)
+            changes.schedule_retirement(link)
         else:
-            changes.stays(_change(link, plan, bind))
+            changes.schedule_update(_change(link, plan, bind))
     changes.opened = open_planned(wanted.values(), bind, names)
     return changes
 
 
 def remaining(present: Iterable[UdpLink], links: tuple[Link, ...]) -> list[UdpLink]:
     """Return the open links that are also among the configured `links`. Raises LinkError."""
-    wanted = {_identity(plan) for plan in planned(links)}
+    wanted = {_identity(plan) for plan in plan_links(links)}
     return [link for link in present if _identity(link.plan) in wanted]
 
 

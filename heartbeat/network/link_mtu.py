@@ -28,7 +28,7 @@ HURRIED_MAX = 32
 """The number of inconclusive rounds after which probing returns to its normal rate."""
 FORGOTTEN_AFTER = 5
 """The number of rounds without a report after which a peer's results are discarded."""
-TOLD_MAX = 16
+REPORTED_PATHS_MAX = 16
 """The maximum number of paths in a report, which must stay small."""
 
 
@@ -50,7 +50,7 @@ class _Peer:
     wish: SizeWish = "whole"
 
     @property
-    def is_in_doubt(self) -> bool:
+    def is_suspect(self) -> bool:
         return self.inward is None and 0 < self.misses <= HURRIED_MAX
 
 
@@ -68,12 +68,12 @@ class LinkSizes:
         """The peers from which probes or reports arrived recently."""
         return tuple(self._peers)
 
-    def probe_came(self, peer: str, size: int, now: Milliseconds) -> None:
+    def record_probe(self, peer: str, size: int, now: Milliseconds) -> None:
         """Record a received probe. `size` includes all headers."""
         known = self._peers.setdefault(peer, _Peer(now))
         known.largest = max(known.largest, size)
 
-    def report_came(self, report: SizeReport, now: Milliseconds) -> None:
+    def record_report(self, report: SizeReport, now: Milliseconds) -> None:
         """Evaluate a peer's probe round when its report arrives.
 
         A probe that arrives later counts for the next round.
@@ -93,7 +93,7 @@ class LinkSizes:
             if peer.alike >= ALIKE:
                 peer.inward = NarrowPath(name, report.whole, largest)
 
-    def narrow_to(self, name: str) -> NarrowPath | None:
+    def black_hole_to(self, name: str) -> NarrowPath | None:
         """Return the MTU black hole with the lower limit of the two directions, or None if none is known."""
         peer = self._peers.get(name)
         found = [] if peer is None else [path for path in (peer.inward, peer.outward) if path is not None]
@@ -103,7 +103,7 @@ class LinkSizes:
         """Return the time of the next probe round in a cluster of the given size."""
         if self._sent_at is None:
             return Milliseconds(0)
-        hurries = any(peer.is_in_doubt or peer.wish == "steps now" for peer in self._peers.values())
+        hurries = any(peer.is_suspect or peer.wish == "steps now" for peer in self._peers.values())
         return Milliseconds(self._sent_at + round_ms(nodes) // (HURRY if hurries else 1))
 
     def forget_silent(self, nodes: int, now: Milliseconds) -> None:
@@ -122,11 +122,11 @@ class LinkSizes:
             probes += [(size, asking) for size in (*(step for step in STEPS if step < whole), whole)]
         peers = [self._peers[name] for name in sorted(self._peers)]
         wish: SizeWish = "steps" if any(peer.misses for peer in peers) else "whole"
-        if any(peer.is_in_doubt for peer in peers):
+        if any(peer.is_suspect for peer in peers):
             wish = "steps now"
         # Keep the lowest names. In each pair of nodes, the one with the lower name opens the TCP stream and needs the
         # limit.
-        narrow = tuple(peer.inward for peer in peers if peer.inward is not None)[:TOLD_MAX]
+        narrow = tuple(peer.inward for peer in peers if peer.inward is not None)[:REPORTED_PATHS_MAX]
         return probes, SizeReport(me, whole, wish, narrow)
 
 

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from heartbeat.addresses import UDP_HEADER_BYTES, ip_header_bytes
 from heartbeat.file_changes import NarrowPath
 from heartbeat.messages import Member
-from heartbeat.network.interfaces import mtu_of, uncut
+from heartbeat.network.interfaces import mtu_of, without_fragmentation
 from heartbeat.network.link_mtu import HURRY, LinkSizes, round_ms
-from heartbeat.network.link_watch import LinkWatch
+from heartbeat.network.link_watch import LinkManager
 from heartbeat.network.links import UdpLink
 from heartbeat.packets import SizeProbe, SizeReport
 from heartbeat.realtime import boot_clock
@@ -26,7 +26,7 @@ class LinkProbes:
     def __init__(
         self,
         name: str,
-        watch: LinkWatch,
+        watch: LinkManager,
         seal: Callable[[SizeProbe | SizeReport], bytes | None],
         note: Callable[[Note], None],
         changed: Callable[[], None],
@@ -45,12 +45,12 @@ class LinkProbes:
     def begin(self) -> None:
         """Send any probes that are due, and schedule the next check after the shortest probe interval."""
         now, nodes = boot_clock(), len(self._watch.nodes)
-        self._sizes = {link.name: self._of(link) for link in self._watch.links}
+        self._sizes = {link.name: self._state_for(link) for link in self._watch.links}
         for link in self._watch.links:
             sizes = self._sizes[link.name]
             sizes.forget_silent(nodes, now)
             for peer in list(link.narrow):
-                self._tell(link, peer)
+                self._update_path(link, peer)
             if now >= sizes.due_at(nodes):
                 self._send(link, sizes, now)
         self._timer = asyncio.get_running_loop().call_later((round_ms(nodes) // HURRY + 1) / 1000, self.begin)
@@ -60,15 +60,15 @@ class LinkProbes:
         if self._timer is not None:
             self._timer.cancel()
 
-    def came(self, link: UdpLink, packet: SizeProbe | SizeReport, length: int, address: str) -> None:
+    def on_packet(self, link: UdpLink, packet: SizeProbe | SizeReport, length: int, address: str) -> None:
         """Handle an authenticated probe or report of `length` bytes from `address`."""
         if isinstance(packet, SizeProbe):
-            self._of(link).probe_came(packet.sender.name, length + _headers(address), boot_clock())
+            self._state_for(link).record_probe(packet.sender.name, length + _headers(address), boot_clock())
         else:
-            self._of(link).report_came(packet, boot_clock())
-            self._tell(link, packet.sender.name)
+            self._state_for(link).record_report(packet, boot_clock())
+            self._update_path(link, packet.sender.name)
 
-    def _of(self, link: UdpLink) -> LinkSizes:
+    def _state_for(self, link: UdpLink) -> LinkSizes:
         if link.name not in self._sizes:
             self._sizes[link.name] = LinkSizes(self._name)
         return self._sizes[link.name]
@@ -81,7 +81,7 @@ class LinkProbes:
         unpadded = len(empty) - _PADDING_MIN + _headers(link.heard[to[0]].address)
         with contextlib.suppress(OSError):  # a missing interface is reported elsewhere
             probes, report = sizes.round(self.me, mtu_of(link.device, link.plan.family), to, now)
-            with uncut(link.socket):
+            with without_fragmentation(link.socket):
                 for size, names in probes:
                     if size - unpadded >= _PADDING_MIN:
                         self._put(link, SizeProbe(self.me, bytes(size - unpadded)), names)
@@ -101,15 +101,15 @@ class LinkProbes:
         if (data := self._seal(packet)) is not None:
             link.send(data, to)
 
-    def _tell(self, link: UdpLink, peer: str) -> None:
-        sizes = self._of(link)
-        path = sizes.narrow_to(peer)
+    def _update_path(self, link: UdpLink, peer: str) -> None:
+        sizes = self._state_for(link)
+        path = sizes.black_hole_to(peer)
         if path == link.narrow.get(peer):
             return
         fields: dict[str, str | int | bool] = {"link": link.name, "peer": peer}
         if path is not None:
             link.narrow[peer] = path
-            self._note(_narrow(link, path, fields))
+            self._note(_black_hole_warning(link, path, fields))
         else:
             del link.narrow[peer]
             if peer in sizes.peers:
@@ -122,7 +122,7 @@ def _headers(address: str) -> int:
     return ip_header_bytes(address) + UDP_HEADER_BYTES
 
 
-def _narrow(link: UdpLink, path: NarrowPath, fields: dict[str, str | int | bool]) -> Note:
+def _black_hole_warning(link: UdpLink, path: NarrowPath, fields: dict[str, str | int | bool]) -> Note:
     text = (
         f"MTU problem on {link.name} between this node and {path.peer}: packets of {path.lost} bytes are "
         f"dropped, but packets of {path.passes} bytes arrive. Fix the network, or run 'ip link set "

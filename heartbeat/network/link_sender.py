@@ -5,16 +5,16 @@ import socket
 from heartbeat.config.links import Mcast
 from heartbeat.last_words_plan import LinkTarget
 from heartbeat.network.interfaces import family_of
-from heartbeat.network.links import UdpLink, aim_multicast, set_multicast, udp_socket
+from heartbeat.network.links import UdpLink, set_multicast, set_multicast_interface, udp_socket
 
 
-def way_of(link: UdpLink) -> LinkTarget:
+def link_target(link: UdpLink) -> LinkTarget:
     """Return the interface and destinations that another process needs in order to send on a link."""
     line = link.plan.lines[0]
     return LinkTarget(link.device, link.reaches, line.ttl if isinstance(line, Mcast) else 1)
 
 
-def open_way(way: LinkTarget) -> socket.socket:
+def open_send_socket(way: LinkTarget) -> socket.socket:
     """Open a send-only socket for a link.
 
     It uses its own port, so that a restarted daemon receives the link's traffic. Raises OSError.
@@ -22,7 +22,7 @@ def open_way(way: LinkTarget) -> socket.socket:
     sock = udp_socket(way.device, family_of(way.targets[0][0]) if way.targets else socket.AF_INET)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-        aim_multicast(sock, socket.if_nametoindex(way.device))
+        set_multicast_interface(sock, socket.if_nametoindex(way.device))
         set_multicast(sock, way.hops, loop=True)
     except OSError:
         sock.close()

@@ -10,7 +10,7 @@ from ipc.note import Note
 from ipc.units import Milliseconds
 
 
-class LinkWatch:
+class LinkManager:
     """Manages the open links and logs each change in their state once."""
 
     def __init__(
@@ -54,23 +54,23 @@ class LinkWatch:
     def _read(self, link: UdpLink) -> None:
         if link.receive(self._receive) is not None and self.rest_ms:
             self._stop_listening(link)
-            self._rest(link)
+            self._delay_read(link)
 
-    def _rest(self, link: UdpLink) -> None:
-        self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._end_rest, link)
+    def _delay_read(self, link: UdpLink) -> None:
+        self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._read_batch, link)
 
-    def _end_rest(self, link: UdpLink) -> None:
+    def _read_batch(self, link: UdpLink) -> None:
         """Read the batched datagrams. Continue batching for as long as each read returns some."""
         self._resting.pop(link).cancel()
         if link.receive(self._receive) and self.rest_ms:
-            self._rest(link)
+            self._delay_read(link)
         else:
             self._listen(link)
 
     def catch_up(self) -> None:
         """Immediately read all datagrams that batching has delayed."""
         for link in list(self._resting):
-            self._end_rest(link)
+            self._read_batch(link)
 
     def _fit_buffers(self) -> None:
         lacking = sorted({setting for link in self.links for setting in fit_buffers(link.socket, self.nodes)})
@@ -100,7 +100,9 @@ class LinkWatch:
                 text = f"Sending on {link.name} fails: {error.strerror}"
                 self._note(Note("warning", "link.send_failed", text, {"link": link.name}))
 
-    def heard(self, link: UdpLink, peer: str, address: str, now: Milliseconds, *, hears_me: bool | None) -> None:
+    def record_datagram(
+        self, link: UdpLink, peer: str, address: str, now: Milliseconds, *, hears_me: bool | None
+    ) -> None:
         """Record an authenticated datagram from a peer.
 
         `hears_me` is whether the peer reports receiving this node's heartbeats, or None if the packet does not say.
@@ -112,10 +114,10 @@ class LinkWatch:
                 heard.unheard_since = before.unheard_since
             if hears_me is False and heard.unheard_since is None:
                 heard.unheard_since = now
-            self._answer(link, peer, before, heard)
-        self._tell(link, peer, hears=True)
+            self._learn_address(link, peer, before, heard)
+        self._log_reachability(link, peer, hears=True)
 
-    def _answer(self, link: UdpLink, peer: str, before: LastHeard | None, heard: LastHeard) -> None:
+    def _learn_address(self, link: UdpLink, peer: str, before: LastHeard | None, heard: LastHeard) -> None:
         """Add a peer's source address as a destination if ha.cf does not list it.
 
         This keeps nodes connected after an address change, or if one has an outdated ha.cf. The address is not added on
@@ -145,7 +147,7 @@ class LinkWatch:
         links = [link for link in self.links if zone_of(address) in ("", link.device)]
         return any(heard.address == without_zone(address) for link in links for heard in link.heard.values())
 
-    def look(self, now: Milliseconds) -> None:
+    def check_links(self, now: Milliseconds) -> None:
         """Reopen stale links, log silent peers and close retired links. Call this periodically.
 
         With redundant links, the failure of one would otherwise go unnoticed until it is needed.
@@ -154,12 +156,12 @@ class LinkWatch:
         for link in self.links:
             for peer, heard in link.heard.items():
                 hears = now - heard.at <= self.silent_after
-                self._tell(link, peer, hears=hears)
+                self._log_reachability(link, peer, hears=hears)
                 if not hears:
                     link.guests.pop(peer, None)
-        self._let_go(now)
+        self._close_retired(now)
 
-    def _let_go(self, now: Milliseconds) -> None:
+    def _close_retired(self, now: Milliseconds) -> None:
         """Close each link that was removed from ha.cf once all its peers are reachable on other links.
 
         Nodes reload one at a time, so an old link may be their only connection until the last one has reloaded.
@@ -186,7 +188,7 @@ class LinkWatch:
             self._hears = {key: hears for key, hears in self._hears.items() if key[0] in {x.name for x in self.links}}
             self._renewed()
 
-    def _tell(self, link: UdpLink, peer: str, *, hears: bool) -> None:
+    def _log_reachability(self, link: UdpLink, peer: str, *, hears: bool) -> None:
         if self._hears.get((link.name, peer), False) == hears:
             return
         self._hears[link.name, peer] = hears

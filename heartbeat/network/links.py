@@ -7,7 +7,14 @@ import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from heartbeat.addresses import ipv6_ends, is_ipv6, is_link_local, is_loopback, parsed, plain
+from heartbeat.addresses import (
+    best_local_ipv6_addresses,
+    canonical_address,
+    is_ipv6,
+    is_link_local,
+    is_loopback,
+    parsed,
+)
 from heartbeat.config.links import Bcast, Link, Mcast, Ucast
 from heartbeat.file_changes import NarrowPath
 from heartbeat.network.interfaces import (
@@ -72,7 +79,7 @@ class LinkPlan:
             is_routed = line.ttl > 1 and not line.group.startswith("2:", 3)  # the fourth digit is the scope
         else:
             is_routed = not all(map(is_link_local, self.addresses))
-        return ipv6_ends(ipv6_addresses(), line.device, self.addresses, is_routed=is_routed)
+        return best_local_ipv6_addresses(ipv6_addresses(), line.device, self.addresses, is_routed=is_routed)
 
 
 @dataclass(slots=True, eq=False)
@@ -193,7 +200,7 @@ def open_links(links: tuple[Link, ...], bind: str | None) -> list[UdpLink]:
 
     If this raises LinkError, no link is left open.
     """
-    return open_planned(planned(links), bind)
+    return open_planned(plan_links(links), bind)
 
 
 def open_planned(plans: Iterable[LinkPlan], bind: str | None, names: Iterable[str] = ()) -> list[UdpLink]:
@@ -208,7 +215,7 @@ def open_planned(plans: Iterable[LinkPlan], bind: str | None, names: Iterable[st
     return opened
 
 
-def planned(links: Sequence[Link]) -> list[LinkPlan]:
+def plan_links(links: Sequence[Link]) -> list[LinkPlan]:
     """Resolve host names and group ha.cf lines into links, with unicast links last. Raises LinkError."""
     found = {link: address_of(link) for link in links if isinstance(link, Ucast)}
     # Many machines resolve their own name to a loopback address, which is not their address on the link.
@@ -268,7 +275,7 @@ def _open_bcast(link: Bcast, plan: LinkPlan) -> UdpLink:
             "the interface has no broadcast address. Check that it is configured and up. For IPv6, use mcast or ucast"
         )
         raise LinkError(f"bcast {link.device}: {text}")
-    with _naming(f"bcast {link.device}", link.port):
+    with _as_link_error(f"bcast {link.device}", link.port):
         sock = udp_socket(link.device)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
         sock.bind(("", link.port))
@@ -280,7 +287,7 @@ def _open_mcast(link: Mcast, plan: LinkPlan) -> UdpLink:
     index = _require_device(link.device)
     name = f"mcast {link.device} {link.group}"
     group, interface = socket.inet_pton(plan.family, link.group), struct.pack("@i", index)
-    with _naming(name, link.port):
+    with _as_link_error(name, link.port):
         sock = udp_socket(link.device, plan.family)
         # Bind to the group address, so that other traffic to this port is not received.
         if plan.is_ipv6:
@@ -289,13 +296,13 @@ def _open_mcast(link: Mcast, plan: LinkPlan) -> UdpLink:
         else:
             sock.bind((link.group, link.port))
             sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group + bytes(4) + interface)
-        aim_multicast(sock, index)
+        set_multicast_interface(sock, index)
         set_multicast(sock, link.ttl, loop=link.loop)
     targets = ((link.group, link.port),)
     return UdpLink(name, link.device, link.port, _own_address(plan), sock, targets, False, index, plan)
 
 
-def aim_multicast(sock: socket.socket, index: int) -> None:
+def set_multicast_interface(sock: socket.socket, index: int) -> None:
     """Select the interface for a socket's outgoing multicast packets. Raises OSError."""
     if sock.family == socket.AF_INET6:
         sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, index)
@@ -317,7 +324,7 @@ def _open_ucast(device: str, port: int, plan: LinkPlan, bind: str | None) -> Udp
     index = _require_device(device)
     name = f"{'ucast6' if plan.is_ipv6 else 'ucast'} {device}"
     targets, local = ucast_ends(plan, bind)
-    with _naming(name, port):
+    with _as_link_error(name, port):
         sock = udp_socket(device, plan.family)
         with contextlib.suppress(OSError):  # multicast packets belong to another link
             sock.setsockopt(*_MULTICAST_ALL[plan.family], 0)
@@ -327,7 +334,7 @@ def _open_ucast(device: str, port: int, plan: LinkPlan, bind: str | None) -> Udp
 
 def _bound(plan: LinkPlan, bind: str | None) -> str:
     """Return the `--bind` address if it has the link's address family, or an empty string."""
-    return plain(bind) if bind and is_ipv6(bind) == plan.is_ipv6 else ""
+    return canonical_address(bind) if bind and is_ipv6(bind) == plan.is_ipv6 else ""
 
 
 def ucast_ends(plan: LinkPlan, bind: str | None) -> tuple[tuple[tuple[str, int], ...], str]:
@@ -344,7 +351,7 @@ def _own_address(plan: LinkPlan) -> str:
 
 def own_ipv6_addresses(links: Sequence[Link]) -> dict[Link, str]:
     """Return the local address for each IPv6 link line, or an empty string if it has none. Raises LinkError."""
-    return {line: _own_address(plan) for plan in planned(links) if plan.is_ipv6 for line in plan.lines}
+    return {line: _own_address(plan) for plan in plan_links(links) if plan.is_ipv6 for line in plan.lines}
 
 
 def udp_socket(device: str, family: socket.AddressFamily = socket.AF_INET) -> socket.socket:
@@ -365,7 +372,7 @@ def udp_socket(device: str, family: socket.AddressFamily = socket.AF_INET) -> so
 
 
 @contextlib.contextmanager
-def _naming(name: str, port: int) -> Iterator[None]:
+def _as_link_error(name: str, port: int) -> Iterator[None]:
     """Convert an OSError into a LinkError that names the link and the likely cause."""
     try:
         yield

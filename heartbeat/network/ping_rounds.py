@@ -39,5 +39,5 @@ class PingRounds:
         self._pings.close()
 
     def _ask(self) -> None:
-        self._pings.ask(boot_clock())
+        self._pings.send_requests(boot_clock())
         self._timer = asyncio.get_running_loop().call_later(self._pings.every_ms / 1000, self._ask)

@@ -62,8 +62,8 @@ class Pings:
     def _open(self, name: str) -> None:
         try:
             address = resolve(name)
-            if _way(address) not in self._echoes:
-                self._echoes[_way(address)] = EchoSocket(family_of(address))
+            if _socket_key(address) not in self._echoes:
+                self._echoes[_socket_key(address)] = EchoSocket(family_of(address))
         except LinkError as error:
             self._note(Note("warning", "ping.unknown", f"Cannot ping {name}: {error}"))
         except OSError as error:
@@ -71,16 +71,16 @@ class Pings:
         else:
             self._names[address] = name
 
-    def ask(self, now: Milliseconds) -> None:
+    def send_requests(self, now: Milliseconds) -> None:
         """Send an echo request to each address, and log those that have become unreachable."""
         self._sequence = (self._sequence + 1) & 0xFFFF
         self._sent[self._sequence] = now
         if len(self._sent) > _SENT_MAX:
             del self._sent[next(iter(self._sent))]
         for address in self._names:
-            self._tell(address, now)
+            self._log_reachability(address, now)
             with contextlib.suppress(OSError):  # the interface is missing
-                self._echoes[_way(address)].ask(self._sequence, socket_address(address, 0))
+                self._echoes[_socket_key(address)].send_request(self._sequence, socket_address(address, 0))
 
     def receive(self, now: Milliseconds) -> None:
         """Process the pending echo replies."""
@@ -90,15 +90,15 @@ class Pings:
     def _receive(self, echo: EchoSocket, zone: str, now: Milliseconds) -> None:
         for _ in range(_REPLIES_AT_ONCE):
             try:
-                source, sequence = echo.hear() or ("", 0)
+                source, sequence = echo.receive_reply() or ("", 0)
             except OSError:
                 return
             address = on_device(source, zone)
             if address in self._names:
                 self._answered[address] = now
-                self._tell(address, now)
+                self._log_reachability(address, now)
                 asked_at = self._sent.get(sequence)
-                if asked_at is not None and self._tells(address):
+                if asked_at is not None and self._is_external(address):
                     self._witness(asked_at)
 
     def status(self, now: Milliseconds) -> list[tuple[str, bool]]:
@@ -106,11 +106,11 @@ class Pings:
         return [(name, self._answers(address, now)) for address, name in self._names.items()]
 
     @property
-    def can_tell(self) -> bool:
+    def has_external_address(self) -> bool:
         """Whether at least one ping address belongs to neither this node nor a known peer."""
         return any(not _is_own(address) and not self._is_peer(address) for address in self._names)
 
-    def _tells(self, address: str) -> bool:
+    def _is_external(self, address: str) -> bool:
         """Return whether an address is outside the cluster, and warn once if it is not."""
         reason = "it belongs to a cluster node" if self._is_peer(address) else ""
         if not reason and _is_own(address):
@@ -130,7 +130,7 @@ class Pings:
         answered = self._answered.get(address)
         return answered is not None and now - answered <= self._silent_after
 
-    def _tell(self, address: str, now: Milliseconds) -> None:
+    def _log_reachability(self, address: str, now: Milliseconds) -> None:
         answers = self._answers(address, now)
         if self._told.get(address, False) == answers:
             return
@@ -142,7 +142,7 @@ class Pings:
         )
 
 
-def _way(address: str) -> tuple[socket.AddressFamily, str]:
+def _socket_key(address: str) -> tuple[socket.AddressFamily, str]:
     return family_of(address), zone_of(address)
 
 

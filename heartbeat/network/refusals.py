@@ -4,7 +4,7 @@ from heartbeat.file_changes import RefusedSender
 from ipc.note import Note
 from ipc.units import Milliseconds
 
-TELL_EVERY_MS = 10_000
+LOG_INTERVAL_MS = 10_000
 JUST_NOW_MS = 10_000
 SENDERS_MAX = 32
 """The maximum number of rejected senders that are tracked."""
@@ -29,14 +29,14 @@ class Refusals:
         self._last[address] = (now, reason)
         if len(self._last) > SENDERS_MAX:
             del self._last[next(iter(self._last))]
-        if self._told_at is not None and now - self._told_at < TELL_EVERY_MS:
+        if self._told_at is not None and now - self._told_at < LOG_INTERVAL_MS:
             return None
         count, self._untold, self._told_at = self._untold, 0, now
         others = f" ({count - 1} more rejected since the last such message)" if count > 1 else ""
         fields: dict[str, str | int | bool] = {"source": source, "reason": reason, "total": self.total}
         return Note("warning", "network.refused", f"Rejected a packet from {source}: {reason}{others}", fields)
 
-    def just_now(self, now: Milliseconds) -> tuple[RefusedSender, ...]:
+    def recent(self, now: Milliseconds) -> tuple[RefusedSender, ...]:
         """Return the senders whose packets were rejected recently, with the reasons."""
         since = now - JUST_NOW_MS
         return tuple(RefusedSender(address, reason) for address, (at, reason) in self._last.items() if at >= since)

@@ -35,7 +35,7 @@ class RingLinks:
         self.connected: Mapping[str, frozenset[int]] = {}
         """The numbers of the connected links, by peer."""
 
-    def take(self, addresses: Mapping[str, Mapping[int, str]]) -> None:
+    def set_addresses(self, addresses: Mapping[str, Mapping[int, str]]) -> None:
         """Update the addresses, given by node and link. A link keeps its streams if its local address is unchanged."""
         before, self.links = self.links, {}
         for number, local in sorted(addresses[self._node].items()):
@@ -59,7 +59,7 @@ class RingLinks:
                 if number in (self.connected.get(name) or (self.links if name in speaking else ())):
                     link.heard[name] = LastHeard(address, now)
                     if name in speaking:
-                        self._streams.heard(link, speaking[name], now)
+                        self._streams.on_peer_seen(link, speaking[name], now)
         self._streams.close_silent(now)
 
     def status(self) -> list[LinkStatus]:
@@ -74,7 +74,7 @@ class RingLinks:
                     link.name,
                     link.local,
                     self._reached(number),
-                    self._streams.peers_beside(link),
+                    self._streams.connected_peers(link),
                     tuple(link.peers.values()),
                 ),
                 is_ipv6(link.local),

@@ -104,10 +104,10 @@ class StreamHub:
         """
         self._links = links
         for end in list(self._ends.values()):
-            if (end.udp is not None and end.udp not in links) or not self._has(end.own):
+            if (end.udp is not None and end.udp not in links) or not self._is_local_address(end.own):
                 end.abort()
         async with self._opening:
-            places = dict.fromkeys(self._place(link, link.local) for link in self._links if link.local)
+            places = dict.fromkeys(self._listen_address(link, link.local) for link in self._links if link.local)
             for place in self._servers.keys() - places.keys():
                 self._servers.pop(place).close()
             loop = asyncio.get_running_loop()
@@ -116,14 +116,14 @@ class StreamHub:
                     sock = socket.create_server(place, family=family_of(place[0]))
                     self._servers[place] = await loop.create_server(self._accepted, sock=sock, backlog=16)
 
-    def take(self, keys: AuthKeys) -> None:
+    def set_keys(self, keys: AuthKeys) -> None:
         """Switch to new keys. Close connections that use a removed key, since anyone with that key could read them."""
         self._keys = keys
         for end in [*self._ends.values(), *self._unproven]:
             if end.key is not None and keys.keys.get(end.key.number) != end.key:
                 end.abort()
 
-    def new_life(self, me: Member | None) -> None:
+    def set_incarnation(self, me: Member | None) -> None:
         """Switch to the incarnation `me` and close all existing connections. With None, no connections are accepted."""
         self._me = me
         for end in [*self._ends.values(), *self._unproven]:
@@ -131,7 +131,7 @@ class StreamHub:
         self._ends.clear()
         self._tried.clear()
 
-    def heard(self, link: StreamLink, peer: Member, now: Milliseconds) -> None:
+    def on_peer_seen(self, link: StreamLink, peer: Member, now: Milliseconds) -> None:
         """Connect to a peer that was seen on a link, if this node has the lower name and is not yet connected."""
         where, address = (link.name, peer.name), link.heard[peer.name].address
         if self._addresses.get(where, address) != address:
@@ -189,7 +189,7 @@ class StreamHub:
         """Return the number of established connections."""
         return len(self._ends)
 
-    def peers_beside(self, link: StreamLink) -> tuple[str, ...]:
+    def connected_peers(self, link: StreamLink) -> tuple[str, ...]:
         """Return the sorted names of the peers that have a connection on this link."""
         return tuple(sorted({end.peer.name for end in self._ends.values() if end.udp is link and end.peer is not None}))
 
@@ -199,7 +199,7 @@ class StreamHub:
             server.close()
         for task in list(self._connecting.values()):
             task.cancel()
-        self.new_life(None)
+        self.set_incarnation(None)
 
     # called by connections
 
@@ -241,13 +241,13 @@ class StreamHub:
     def _port(self, link: StreamLink) -> int:
         return self._streamport or link.port
 
-    def _place(self, link: StreamLink, address: str) -> SocketAddress:
+    def _listen_address(self, link: StreamLink, address: str) -> SocketAddress:
         """Return the socket address at which the node with `address` accepts streams on a link."""
         if is_ipv6(address):
             return address, self._port(link), 0, link.index if is_link_local(address) else 0
         return address, self._port(link)
 
-    def _has(self, own: SocketAddress) -> bool:
+    def _is_local_address(self, own: SocketAddress) -> bool:
         """Return whether a connection's local address still exists on this machine."""
         device = next((link.device for link in self._links if own[3:] == (link.index,)), "")
         return is_local(own[0], device)
@@ -280,7 +280,7 @@ class StreamHub:
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, segment)
             sock.bind(socket_address(link.local, 0, link.device))
             async with asyncio.timeout(self.handshake_s):
-                await loop.sock_connect(sock, self._place(link, heard.address))
+                await loop.sock_connect(sock, self._listen_address(link, heard.address))
         except (OSError, TimeoutError, asyncio.CancelledError):
             sock.close()  # a later datagram from the peer triggers a retry
             return
@@ -295,7 +295,7 @@ class StreamHub:
         The local address takes precedence, because a peer can use one link-local address on several interfaces.
         """
         heard = [link for link in self._links if peer in link.heard and link.heard[peer].address == address]
-        here = [link for link in heard if self._place(link, link.local) == own]
+        here = [link for link in heard if self._listen_address(link, link.local) == own]
         return next(iter(here if is_link_local(address) else here or heard), None)
 
 
@@ -378,9 +378,9 @@ class StreamEnd(asyncio.Protocol):
             self._hub.received(self, _decode(self._seals.open(frame)))
         elif not self._greeted:
             self._greeted = True
-            self._transport.write(encode_frame(self._handshake.take_hello(frame)))
+            self._transport.write(encode_frame(self._handshake.receive_hello(frame)))
         else:
-            self._seals = self._handshake.take_proof(frame)
+            self._seals = self._handshake.verify_proof(frame)
             self.peer = self._handshake.peer
             assert self.peer is not None
             if self._limit is not None:

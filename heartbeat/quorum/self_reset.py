@@ -44,7 +44,7 @@ class Beat(Protocol):
         """The watchdog timeout that the sender promises, or 0."""
 
 
-class Promise:
+class ResetPromise:
     """This node's promise to reset itself by watchdog when isolated. It spans all incarnations of the process."""
 
     def __init__(self, name: str, keepalive_ms: int, deadtime_ms: int) -> None:
@@ -92,7 +92,7 @@ class Promise:
 
         A longer timeout must wait until all `relying` peers know it. They would take over before the reset otherwise.
         """
-        informed = self._informed if self._announced and self._announced[0] == self.said_ms else set()
+        informed = self._informed if self._announced and self._announced[0] == self.advertised_ms else set()
         return self._next_ms if self._next_ms < self._watchdog_ms or relying <= informed else 0
 
     @property
@@ -122,11 +122,11 @@ class Promise:
         return self._longest_ms >= self.needed_ms
 
     @property
-    def said_ms(self) -> int:
+    def advertised_ms(self) -> int:
         """The watchdog timeout that heartbeats advertise, or 0 if no reset is promised."""
         return self._longest_ms if self.given and self._withdrawn_at is None else 0
 
-    def new_life(self) -> None:
+    def start_incarnation(self) -> None:
         """Discard the acknowledgements of the previous incarnation."""
         self._sent.clear()
         self._vouched.clear()
@@ -137,10 +137,10 @@ class Promise:
         while self._sent and self._sent[0][1] < now - self.lease_ms:
             self._sent.popleft()
         self._sent.append((sequence, now))
-        if self._announced is None or self._announced[0] != self.said_ms:
-            self._announced, self._informed = (self.said_ms, sequence), set()
+        if self._announced is None or self._announced[0] != self.advertised_ms:
+            self._announced, self._informed = (self.advertised_ms, sequence), set()
 
-    def heard(self, heartbeat: Beat, me: Member) -> None:
+    def record_acknowledgement(self, heartbeat: Beat, me: Member) -> None:
         """Record the acknowledgement in a peer's heartbeat, if it has one."""
         if len(heartbeat.answers) != len(heartbeat.hears) or me not in heartbeat.hears:
             return
@@ -172,7 +172,7 @@ class Promise:
         """Whether the watchdog may be fed."""
         return not self.given or self.holds(voters, down, now)
 
-    def may_end(self, know: Collection[str], voters: Collection[str], down: Collection[str]) -> bool:
+    def may_disarm(self, know: Collection[str], voters: Collection[str], down: Collection[str]) -> bool:
         """Return whether the watchdog may be disarmed although resources are left running.
 
         `know` lists the nodes that are aware of those resources. Disarming is unsafe if a majority without these nodes
@@ -198,7 +198,7 @@ class Promise:
         is given. Older releases send none, which would otherwise cause this node to reset.
         """
         wanted = self.wanted and self.possible and len(voters) >= VOTERS_MIN
-        if self.said_ms > 0 if wanted else not self.given:
+        if self.advertised_ms > 0 if wanted else not self.given:
             return None
         others = [name for name in voters if name != self._name]
         if wanted:
@@ -224,7 +224,7 @@ class PeerPromises:
         self.given: tuple[SelfReset, ...] = ()
         """The incarnations that have promised a reset, sorted by name."""
 
-    def heard(self, heartbeat: Beat, view: View | None) -> None:
+    def record_heartbeat(self, heartbeat: Beat, view: View | None) -> None:
         """Record the promise in a peer's heartbeat if the peer is in this node's view."""
         sender = heartbeat.sender
         said = self._said.get(sender.name)

@@ -68,24 +68,24 @@ class QuorumState:
 
     # local events
 
-    def live(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
+    def start_incarnation(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
         """Reset the state for a new incarnation and start polling the arbiter."""
         self._me, self._detector, self._began_at = me, detector, now
         self._together = 0
-        self._vote.new_life()
+        self._vote.start_incarnation()
         self._ping_node.other_reaches = False
         return [SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))] if self._ties.arbiter else []
 
-    def end_life(self) -> None:
+    def end_incarnation(self) -> None:
         """Discard the two-node state, because the peers may have continued without this node."""
-        self._core.new_life()
+        self._core.start_incarnation()
 
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
         """Compute quorum for a new view. `down` lists the non-members that are known to be down."""
         self._view, self._members, self._down = view, frozenset(view.members), down
         self._core.installed(view, still_heard)
         self._meet_quorate()
-        self.result = self._judge(now)
+        self.result = self._evaluate(now)
 
     def after_installed(self, still_heard: tuple[str, ...], now: Milliseconds) -> list[Effect]:
         """Return the log records, arbiter request and timer that follow once the controller knows the new view."""
@@ -98,8 +98,8 @@ class QuorumState:
             )
             effects.append(Note("warning", "quorum.left_behind", text, {"peer": others}))
         elif self.result.why:
-            effects.append(_told(self.result))
-        return [*effects, *self._ask(now), *self._wait_alone(now)]
+            effects.append(_no_quorum_warning(self.result))
+        return [*effects, *self._query_arbiter(now), *self._wait_alone(now)]
 
     def left_view(self) -> None:
         """Drop quorum because this node is no longer in a view."""
@@ -132,7 +132,7 @@ class QuorumState:
 
     # external inputs
 
-    def heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
+    def on_heartbeat(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
         """Update the tiebreaker and quorum state from a member's heartbeat."""
         view = self._view
         if view is None or heartbeat.sender not in self._members:
@@ -141,9 +141,9 @@ class QuorumState:
             self._together = view.number
             self._ping_node.other_reaches = heartbeat.reaches
             answers = dict(zip(heartbeat.hears, heartbeat.answers, strict=False))
-            self._vote.other_said(heartbeat.arbiter, answers.get(self._me, 0))
+            self._vote.record_peer_mode(heartbeat.arbiter, answers.get(self._me, 0))
         news = self._meet_quorate()
-        judged = self.look(now) if news or self._follows() else []
+        judged = self.reevaluate(now) if news or self._follows() else []
         return [*self._compare(heartbeat), *judged]
 
     def _compare(self, heartbeat: Heartbeat) -> list[Effect]:
@@ -175,37 +175,37 @@ class QuorumState:
     def known_down(self, down: tuple[str, ...], now: Milliseconds) -> list[Effect]:
         """Re-evaluate quorum after a node was fenced or an administrator confirmed that it is down."""
         self._down = down
-        return self.look(now)
+        return self.reevaluate(now)
 
-    def fences(self, fencing: bool, now: Milliseconds) -> list[Effect]:
+    def set_fencing(self, fencing: bool, now: Milliseconds) -> list[Effect]:
         """Record whether fencing is enabled, and re-evaluate quorum if that changed."""
         if fencing == self._fencing:
             return []
         self._fencing = fencing
-        return self.look(now)
+        return self.reevaluate(now)
 
-    def count_by(self, nodes: tuple[str, ...], now: Milliseconds) -> list[Effect]:
+    def set_voters(self, nodes: tuple[str, ...], now: Milliseconds) -> list[Effect]:
         """Switch to a new list of voters. A committed list must be on disk first."""
         if not nodes or nodes == self.nodes:
             return []
-        self._core.count_by(nodes)
+        self._core.set_voters(nodes)
         note = Note("notice", "quorum.nodes", "The list of voting nodes changed", {"nodes": ",".join(nodes)})
-        return [note, *self.look(now)]
+        return [note, *self.reevaluate(now)]
 
-    def asks_addresses(self, pings: bool) -> None:
+    def set_pings_configured(self, pings: bool) -> None:
         """Record whether ha.cf has a usable ping address."""
         self._ping_node.configured = pings
 
     def address_answered(self, asked_at: Milliseconds, now: Milliseconds) -> list[Effect]:
         """Record a reply to the ping that was sent at `asked_at`."""
         self._ping_node.answered(asked_at)
-        return [] if self.result.quorate or self._view is None else self.look(now)
+        return [] if self.result.quorate or self._view is None else self.reevaluate(now)
 
     def timer(self, name: str, now: Milliseconds) -> list[Effect]:
         """Handle the expiry of a `quorum.*` timer."""
         if name == ASK_TIMER:
-            return [*self._ask(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
-        return self.look(now)
+            return [*self._query_arbiter(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
+        return self.reevaluate(now)
 
     # values advertised in heartbeats
 
@@ -241,7 +241,7 @@ class QuorumState:
     def _other(self) -> str:
         return next((name for name in self._pair() if name != self._name), "")
 
-    def _ask(self, now: Milliseconds) -> list[Effect]:
+    def _query_arbiter(self, now: Milliseconds) -> list[Effect]:
         pair, view = self._pair(), self._view
         if not self._vote.configured or self._name not in pair or view is None:
             return []
@@ -251,15 +251,15 @@ class QuorumState:
         question = self._vote.ask(
             self._me, pair, view.number, self._together, wants=alone or late, down=other in self._down, now=now
         )
-        return [AskArbiter(question), *self._tell_arbiter(now)]
+        return [AskArbiter(question), *self._log_arbiter_state(now)]
 
-    def arbiter_said(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
+    def on_arbiter_reply(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
         """Handle a reply from the arbiter."""
         if self._vote.answer(answer, self._name, now):
-            return self._ask(now)
-        return [*self._tell_arbiter(now), *self.look(now)]
+            return self._query_arbiter(now)
+        return [*self._log_arbiter_state(now), *self.reevaluate(now)]
 
-    def _tell_arbiter(self, now: Milliseconds) -> list[Effect]:
+    def _log_arbiter_state(self, now: Milliseconds) -> list[Effect]:
         answers = not self._vote.is_silent(now)
         if answers == self._arbiter_told:
             return []
@@ -296,7 +296,7 @@ class QuorumState:
         heard_at = self._detector.last_heard_of(self._core.absent_voters())
         return self._began_at if heard_at is None else max(self._began_at, heard_at)
 
-    def _judge(self, now: Milliseconds) -> Quorum:
+    def _evaluate(self, now: Milliseconds) -> Quorum:
         silent_since = self._silent_since()
         vote = self._vote.state()
         if self._follows():
@@ -307,15 +307,15 @@ class QuorumState:
             vote=vote,
             arbiter=self._ties.arbiter,
             fencing=self._fencing,
-            survivor_reaches=decided or self._ping_node.speaks_for_survivor(silent_since, now),
-            starter_reaches=decided or self._ping_node.speaks_for_starter(now),
+            survivor_reaches=decided or self._ping_node.allows_survivor(silent_since, now),
+            starter_reaches=decided or self._ping_node.allows_lone_start(now),
             reached_since=Milliseconds(0) if decided else self._ping_node.reached_since(now),
         )
         return self._core.result(silent_since, now, known)
 
-    def look(self, now: Milliseconds) -> list[Effect]:
+    def reevaluate(self, now: Milliseconds) -> list[Effect]:
         """Re-evaluate quorum, and report any change to the controller and the log."""
-        result = self._judge(now)
+        result = self._evaluate(now)
         if result == self.result:
             return self._wait_alone(now)
         quorate_before, self.result = self.result.quorate, result
@@ -329,7 +329,7 @@ class QuorumState:
             {"votes": result.votes, "expected": result.expected, "quorate": result.quorate},
         )
         notes = [note] if result.quorate != quorate_before or not result.why else []
-        reason = [_told(result)] if result.why else []
+        reason = [_no_quorum_warning(result)] if result.why else []
         return [*notes, *reason, ToController(QuorumChanged(result)), *self._wait_alone(now)]
 
     def _wait_alone(self, now: Milliseconds) -> list[Effect]:
@@ -340,5 +340,5 @@ class QuorumState:
         return [SetTimer(ALONE_TIMER, at)] if at > now else []
 
 
-def _told(result: Quorum) -> Note:
+def _no_quorum_warning(result: Quorum) -> Note:
     return Note("warning", "quorum.waits", f"No quorum: {result.why}", {"votes": result.votes})

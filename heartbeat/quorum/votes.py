@@ -13,7 +13,7 @@ from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View
 from heartbeat.tiebreak.evidence import NOTHING, Evidence
 from ipc.units import Milliseconds
 
-_WAY_OUT = "if you have verified that {0} is powered off, run 'stonith_admin --confirm={0}'"
+_CONFIRM_ADVICE = "if you have verified that {0} is powered off, run 'stonith_admin --confirm={0}'"
 
 
 class QuorumCore:
@@ -50,13 +50,13 @@ class QuorumCore:
         """Whether `wait_for_all` is satisfied, because this node or a member has seen all nodes together."""
         return self._complete
 
-    def count_by(self, nodes: tuple[str, ...]) -> None:
+    def set_voters(self, nodes: tuple[str, ...]) -> None:
         """Switch to a new list of voters. A member that gains a vote is treated as if it had joined with one."""
         self._nodes = nodes
         if self._view is not None and self._has_majority(self._view):
             self._partners.update(self._other_voters(self._view))
 
-    def new_life(self) -> None:
+    def start_incarnation(self) -> None:
         """Reset the two-node state for a new incarnation, as after a boot."""
         self._view = None
         self._partners.clear()
@@ -115,7 +115,7 @@ class QuorumCore:
 
     def _objection(self, other: str, silent_since: Milliseconds, now: Milliseconds, known: Evidence) -> str:
         """Return the reason why this node may not continue without its peer, or an empty string if it may."""
-        way_out = _WAY_OUT.format(other)
+        way_out = _CONFIRM_ADVICE.format(other)
         if known.vote == "refused":
             self._goes_on = False
             self._partners.discard(other)  # the peer continued and may have changed the configuration

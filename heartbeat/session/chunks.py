@@ -119,7 +119,7 @@ class InboundStream:
         self._broken_view = 0
         """The latest view for which a message had to be dropped. Its later messages are dropped too."""
 
-    def take(self, chunk: Chunk) -> tuple[int, bytes] | None:
+    def accept(self, chunk: Chunk) -> tuple[int, bytes] | None:
         """Accept a chunk, and return the view and payload if it completes a message.
 
         Duplicates and chunks after a gap are ignored. A gap results from a failed connection, and the sender

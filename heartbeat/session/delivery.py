@@ -90,7 +90,7 @@ class Session:
             case MembersLost():
                 self._view_lost()
             case LifeChanged(me):
-                self._new_life(me, effects)
+                self._start_incarnation(me, effects)
             case TimerFired(name):
                 self._timer(name, effects)
         if not isinstance(event, PeerLinkUp | PeerLinkDown | SegmentReceived):
@@ -173,7 +173,7 @@ class Session:
         return False
 
     def _chunk(self, peer: _Peer, link: int, chunk: Chunk, now: Milliseconds, effects: list[SessionEffect]) -> None:
-        message = peer.inbound.take(chunk)
+        message = peer.inbound.accept(chunk)
         if message is not None:
             self._deliver_or_hold(peer, *message, effects)
         elif peer.inbound.partial_bytes > self._message_max:
@@ -307,7 +307,7 @@ class Session:
         for peer in self._peers.values():
             peer.outbound.drop_older_than(self._newest_view + 1)
 
-    def _new_life(self, me: Member, effects: list[SessionEffect]) -> None:
+    def _start_incarnation(self, me: Member, effects: list[SessionEffect]) -> None:
         assert me.name == self._me.name
         assert me.generation > self._me.generation
         for peer in self._peers.values():

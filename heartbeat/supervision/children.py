@@ -16,12 +16,12 @@ from heartbeat.realtime import starved_ms
 from heartbeat.supervision.events import ChildAttached, ProcessExited, ProcessStarted, ProcessStarved
 from ipc.directories import NodeDirectories
 from ipc.note import Note
-from ipc.output import OUTPUT_VARIABLE, open_output, rotation_waits
+from ipc.output import OUTPUT_VARIABLE, open_output, sighup_blocked
 from ipc.supervision import ProcessName
 
 LOCK_POLL_S = 0.1
 LAST_WORDS_LOCK = "last-words.lock"
-_WELL = "exit code 0"
+_CLEAN_EXIT = "exit code 0"
 END_S_MAX = 5.0
 """How long child processes may take to exit after SIGTERM, once all resources are stopped."""
 
@@ -74,7 +74,7 @@ class Children:
         """Start a child process as soon as its predecessor has released its lock."""
         task = asyncio.get_running_loop().create_task(self._start(process))
         self._starting[process] = task
-        task.add_done_callback(_raise_mistakes)
+        task.add_done_callback(_reraise)
 
     def attached(self, event: ChildAttached) -> None:
         """Adopt a connecting child that a previous daemon started, and cancel the start of its replacement."""
@@ -139,7 +139,7 @@ class Children:
         self._watch(process, popen.pid, popen)
         self._give(ProcessStarted(process, popen.pid))
 
-    def run_apart(self, module: str) -> None:
+    def run_detached(self, module: str) -> None:
         """Run a module as a detached process that outlives the daemon."""
         try:
             self._spawn(module)
@@ -151,7 +151,7 @@ class Children:
         output = open_output(self._output)
         own = {OUTPUT_VARIABLE: str(self._output), **self._directories.environment()}
         try:
-            with rotation_waits():
+            with sighup_blocked():
                 return subprocess.Popen(
                     command,
                     stdin=subprocess.DEVNULL,
@@ -178,7 +178,7 @@ class Children:
         if not self._watched:
             self._none_left.set()
         how = _status(watched.popen)
-        if how != _WELL:
+        if how != _CLEAN_EXIT:
             self.deaths[process] = Death(process, how, int(time.time()))
         self._give(ProcessExited(process, watched.pid, how))
 
@@ -193,7 +193,7 @@ def _make_killable(pid: int) -> None:
         Path(f"/proc/{pid}/oom_score_adj").write_text("0", encoding="ascii")
 
 
-def _raise_mistakes(task: asyncio.Task[None]) -> None:
+def _reraise(task: asyncio.Task[None]) -> None:
     if not task.cancelled():
         task.result()
 

@@ -34,7 +34,7 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from ipc.note import Level, Note
-from ipc.patience import Patience
+from ipc.patience import PauseAwareTimeout
 from ipc.supervision import ProcessName, StopEverything
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
@@ -54,10 +54,10 @@ BACKOFF_MAX_MS = 30_000
 MOVING_MS_MAX = 20 * 60_000
 """The timeout for moving resources away during a shutdown, which applies only while crmd is not attached."""
 
-EMPTYING_MS_MAX = 20 * 60_000
+DRAIN_MS_MAX = 20 * 60_000
 """The timeout for lrmd to stop the remaining resources."""
 
-_EMPTYING_BOUND = f"; after {EMPTYING_MS_MAX // 60_000} min the node exits and is treated as lost"
+_EMPTYING_BOUND = f"; after {DRAIN_MS_MAX // 60_000} min the node exits and is treated as lost"
 SURRENDER_MS_MAX = 60_000
 """Without fencing, how long lrmd may take to stop all resources before crmd is reported as gone."""
 
@@ -113,7 +113,7 @@ class _Limit:
     """A running timeout for a child process."""
 
     child: _Child
-    patience: Patience
+    patience: PauseAwareTimeout
     starved_ms: int
     """The child's total CPU wait time at the last timer step."""
 
@@ -213,7 +213,9 @@ class Supervisor:
             case CompanyChanged(accompanied):
                 self._accompanied = accompanied
                 if self._controller == "gone" and self._was_ready:
-                    self._surrender("crmd is not running, and other nodes may take over the resources", now, effects)
+                    self._drain_without_controller(
+                        "crmd is not running, and other nodes may take over the resources", now, effects
+                    )
             case TimerFired(timer):
                 self._timer(timer, now, effects)
         self._notice_readiness()
@@ -287,7 +289,7 @@ class Supervisor:
             return
         if child is self._lrmd and self._surrender_reason and self._executor_empty:
             self._start(child, effects)
-            self._surrendered(effects)
+            self._finish_controller_drain(effects)
             return
         child.deaths = [*_recent(child.deaths, now), now]
         fields: dict[str, str | int | bool] = {"process": child.name, "pid": pid}
@@ -296,7 +298,7 @@ class Supervisor:
             effects.append(CancelTimer(_SILENCE_TIMER))
             self._controller_down(now, effects)
         elif self._phase is NodePhase.EMPTYING and len(child.deaths) >= DEATHS_MAX:
-            self._leave_without_goodbye(f"lrmd died {len(child.deaths)} times while stopping resources", effects)
+            self._exit_uncleanly(f"lrmd died {len(child.deaths)} times while stopping resources", effects)
         if child is self._lrmd or self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
             self._respawn(child, now, effects)
 
@@ -347,10 +349,10 @@ class Supervisor:
         effects.append(CancelTimer(_BOUND_TIMER))
         self._controller = "gone"
         if self._phase is NodePhase.MOVING:
-            self._empty(now, effects)
-        self._surrender("crmd has failed and fencing is disabled", now, effects)
+            self._drain(now, effects)
+        self._drain_without_controller("crmd has failed and fencing is disabled", now, effects)
 
-    def _surrender(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
+    def _drain_without_controller(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         """Without fencing, stop all resources before reporting the controller as gone, because peers then start them.
 
         A lone node keeps its resources, since no peer can take over and the controller may recover.
@@ -369,7 +371,7 @@ class Supervisor:
         if self._lrmd.state is ChildState.ATTACHED:
             effects.append(TellExecutor(StopEverything(reason)))
 
-    def _surrendered(self, effects: list[SupervisorEffect]) -> None:
+    def _finish_controller_drain(self, effects: list[SupervisorEffect]) -> None:
         """Report the controller as gone so that peers can take over, and restart it."""
         self._surrender_reason = ""
         self._controller = "gone"
@@ -388,7 +390,7 @@ class Supervisor:
         if self._controller in ("gone", "emptying"):
             self._surrender_reason = ""  # the drain in progress becomes part of the shutdown
             effects.append(CancelTimer(_SURRENDER_TIMER))
-            self._empty(now, effects)
+            self._drain(now, effects)
             return
         self._enter(NodePhase.MOVING, MOVING_MS_MAX, now, effects)
         if self._crmd.state is ChildState.ATTACHED:
@@ -405,10 +407,10 @@ class Supervisor:
         if self._phase is NodePhase.RUNNING:
             self._stop_reason = "requested by the controller"
         if self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
-            self._empty(now, effects)
+            self._drain(now, effects)
 
-    def _empty(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        self._enter(NodePhase.EMPTYING, EMPTYING_MS_MAX, now, effects)
+    def _drain(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
+        self._enter(NodePhase.EMPTYING, DRAIN_MS_MAX, now, effects)
         if self._lrmd.state is ChildState.ATTACHED:
             effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
 
@@ -421,7 +423,7 @@ class Supervisor:
         effects.append(CancelTimer(_PHASE_TIMER))
         effects.append(SayGoodbye(self._stop_reason))
 
-    def _leave_without_goodbye(self, reason: str, effects: list[SupervisorEffect]) -> None:
+    def _exit_uncleanly(self, reason: str, effects: list[SupervisorEffect]) -> None:
         """Exit without a leave announcement, so that peers treat this node as lost. Resources may still be active."""
         self._phase = NodePhase.OVER
         text = f"Cannot leave the cluster cleanly, so the other nodes will treat this node as lost: {reason}"
@@ -436,7 +438,7 @@ class Supervisor:
     # timers
 
     def _limit(self, timer: str, child: _Child, limit_ms: int, now: Milliseconds) -> SetTimer:
-        patience = Patience(timer, limit_ms, now)
+        patience = PauseAwareTimeout(timer, limit_ms, now)
         self._limits[timer] = _Limit(child, patience, child.starved_ms)
         return patience.step(now)
 
@@ -466,7 +468,7 @@ class Supervisor:
         elif name == _SURRENDER_TIMER and self._surrender_reason:
             text = f"Some resources did not stop within {SURRENDER_MS_MAX} ms; the other nodes may start them anyway"
             effects.append(Note("critical", "node.surrender_failed", text))
-            self._surrendered(effects)
+            self._finish_controller_drain(effects)
         elif name == _SILENCE_TIMER and self._crmd.alive:
             text = f"crmd has not responded for {HANG_MS} ms; killing and restarting it"
             effects.append(_note("error", "process.hangs", text, self._crmd))
@@ -478,15 +480,15 @@ class Supervisor:
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING:
             text = "crmd did not move the resources away in time; stopping them locally"
             effects.append(Note("error", "node.moving_timeout", text))
-            self._empty(now, effects)
+            self._drain(now, effects)
         elif name == _PHASE_TIMER and self._phase is NodePhase.EMPTYING:
-            self._leave_without_goodbye("lrmd did not stop all resources in time", effects)
+            self._exit_uncleanly("lrmd did not stop all resources in time", effects)
         elif name == _LAST_CALL_TIMER and self._phase is NodePhase.MOVING:
             text = "The machine is shutting down before its resources have moved away; stopping them locally"
             effects.append(Note("error", "node.moving_timeout", text))
-            self._empty(now, effects)
+            self._drain(now, effects)
         elif name == _MACHINE_TIMER and self._phase is not NodePhase.OVER:
-            self._leave_without_goodbye("the machine is shutting down, and some resources have not stopped", effects)
+            self._exit_uncleanly("the machine is shutting down, and some resources have not stopped", effects)
 
 
 def _describe(child: _Child) -> str:

@@ -41,7 +41,7 @@ class Arbiter:
         self._heard: dict[str, tuple[int, int, Milliseconds]] = {}
         """The generation, sequence number and arrival time of each node's latest request."""
 
-    def asked(self, ask: Ask, now: Milliseconds) -> ArbiterAnswer | None:
+    def handle_request(self, ask: Ask, now: Milliseconds) -> ArbiterAnswer | None:
         """Handle a node's request and return the reply, or None if the request is invalid or outdated."""
         name = ask.sender.name
         if len(ask.voters) != 2 or name not in ask.voters or list(ask.voters) != sorted(set(ask.voters)):
@@ -56,12 +56,12 @@ class Arbiter:
         pair = " ".join(ask.voters)
         if pair not in self.votes and len(self.votes) >= PAIRS_MAX:
             return None
-        vote = self._judge(self.votes.get(pair, CastingVote()), ask, now, known=pair in self.votes)
+        vote = self._next_vote(self.votes.get(pair, CastingVote()), ask, now, known=pair in self.votes)
         if vote != self.votes.get(pair, CastingVote()):
             self.votes[pair] = vote
-        return ArbiterAnswer(self._me, ask.sequence, vote.holder, heard=self._hears(vote.holder, now))
+        return ArbiterAnswer(self._me, ask.sequence, vote.holder, heard=self._is_reachable(vote.holder, now))
 
-    def _judge(self, vote: CastingVote, ask: Ask, now: Milliseconds, *, known: bool) -> CastingVote:
+    def _next_vote(self, vote: CastingVote, ask: Ask, now: Milliseconds, *, known: bool) -> CastingVote:
         name = ask.sender.name
         # View numbers only increase, so a later shared view means that the holder rejoined its peer and gave up the
         # vote.
@@ -72,13 +72,13 @@ class Arbiter:
             return vote
         if vote.holder == name:
             return CastingVote(name, max(vote.view, ask.view))
-        if not free and not (ask.down and not self._hears(vote.holder, now)):
+        if not free and not (ask.down and not self._is_reachable(vote.holder, now)):
             return vote
         if not known and not ask.holds and now < self._began_at + FRESH_MS:
             return vote
         return CastingVote(name, ask.view)
 
-    def _hears(self, name: str, now: Milliseconds) -> bool:
+    def _is_reachable(self, name: str, now: Milliseconds) -> bool:
         # Just after startup, assume that the holder is reachable until it has had time to send a request.
         heard_at = self._heard[name][2] if name in self._heard else self._began_at
         return now - heard_at < HEARD_MS

@@ -12,7 +12,7 @@ from typing import TextIO
 
 import msgspec
 
-from heartbeat.addresses import is_link_local, plain, with_port
+from heartbeat.addresses import canonical_address, is_link_local, with_port
 from heartbeat.config.authkeys import AuthKeys, read_authkeys
 from heartbeat.config.links import UDP_PORT_DEFAULT
 from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
@@ -46,7 +46,7 @@ class ArbiterState(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     votes: dict[str, CastingVote] = {}
 
 
-def read_kept(path: Path) -> ArbiterState:
+def read_arbiter_state(path: Path) -> ArbiterState:
     """Read the arbiter's state file, or return an initial state if there is none. Raises OSError or ValueError."""
     try:
         return from_json(path.read_bytes(), ArbiterState)
@@ -60,7 +60,7 @@ def read_kept(path: Path) -> ArbiterState:
         raise ValueError(text) from error
 
 
-def write_kept(path: Path, kept: ArbiterState) -> None:
+def write_arbiter_state(path: Path, kept: ArbiterState) -> None:
     """Replace the arbiter's state file atomically and durably. Raises OSError."""
     new = path.with_suffix(".new")
     with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600), "wb") as file:
@@ -75,15 +75,15 @@ def write_kept(path: Path, kept: ArbiterState) -> None:
         os.close(directory)
 
 
-class Served:
+class ArbiterServer:
     """Answers the nodes' requests, writing each vote to disk before replying."""
 
     def __init__(self, name: str, path: Path, keys: AuthKeys, log: TextIO) -> None:
         """Load the state file and increase the generation. Raises OSError or ValueError if the file is unusable."""
-        kept = read_kept(path)
+        kept = read_arbiter_state(path)
         self._path = path
         self._kept = ArbiterState(kept.generation + 1, kept.votes)
-        write_kept(path, self._kept)
+        write_arbiter_state(path, self._kept)
         self._me = Member(name, self._kept.generation)
         self._arbiter = Arbiter(self._me, kept.votes, boot_clock())
         self._refusals = Refusals()
@@ -91,9 +91,9 @@ class Served:
         self._opener = DatagramOpener(keys)
         self._sealer = DatagramSealer(keys, self._me, os.urandom(SALT_BYTES))
 
-    def take_keys(self, keys: AuthKeys) -> None:
+    def set_keys(self, keys: AuthKeys) -> None:
         """Switch to new authentication keys."""
-        self._opener.take(keys)
+        self._opener.set_keys(keys)
         self._sealer.use(keys.active)
 
     def note(self, note: Note) -> None:
@@ -113,14 +113,14 @@ class Served:
             if note is not None:
                 self.note(note)
             return None
-        answer = self._arbiter.asked(ask, boot_clock())
+        answer = self._arbiter.handle_request(ask, boot_clock())
         if self._arbiter.votes != self._kept.votes:
             before, self._kept = self._kept, ArbiterState(self._me.generation, dict(self._arbiter.votes))
-            write_kept(self._path, self._kept)
-            self._tell(before)
+            write_arbiter_state(self._path, self._kept)
+            self._log_vote_changes(before)
         return None if answer is None else self._sealer.seal(_encode(answer))
 
-    def _tell(self, before: ArbiterState) -> None:
+    def _log_vote_changes(self, before: ArbiterState) -> None:
         for pair, vote in self._kept.votes.items():
             if vote.holder == before.votes.get(pair, CastingVote()).holder:
                 continue
@@ -148,7 +148,7 @@ def main(arguments: list[str]) -> int:
         lock = take_lock(directories.run / "arbiter.lock")
         if lock is None:
             raise ValueError(f"another arbiter is already using the run directory {directories.run}")
-        served = Served(name, directories.state / _FILE, read.keys, sys.stderr)
+        served = ArbiterServer(name, directories.state / _FILE, read.keys, sys.stderr)
         sock = _listen(address, port)
     except (OSError, ValueError) as error:
         sys.stderr.write(f"heartbeat arbiter: {error}\n")
@@ -171,7 +171,7 @@ def _listen(address: str, port: int) -> socket.socket:
     return sock
 
 
-def _from_where_asked(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
+def _reply_source(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
     """Return ancillary data that sends a reply from the address that received the request.
 
     Nodes reject replies from any other address. The routing table selects the interface unless the address is
@@ -183,7 +183,7 @@ def _from_where_asked(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int
     ]
 
 
-def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
+def _serve(served: ArbiterServer, sock: socket.socket, keys_path: Path) -> None:
     """Answer requests until a vote cannot be saved.
 
     The process must then exit, since its state differs from the disk.
@@ -191,7 +191,7 @@ def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
     read_at = keys_path.stat().st_mtime_ns
     while True:
         data, came, _, source = sock.recvmsg(_BYTES_MAX, socket.CMSG_SPACE(_PKTINFO_BYTES))
-        sender = plain(source[0])
+        sender = canonical_address(source[0])
         try:
             changed_at = keys_path.stat().st_mtime_ns
         except OSError:
@@ -200,7 +200,7 @@ def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
             read_at = changed_at
             keys = read_authkeys(keys_path).keys
             if keys is not None:
-                served.take_keys(keys)
+                served.set_keys(keys)
         try:
             answer = served.answer(data, with_port(sender, source[1]))
         except OSError as error:
@@ -208,7 +208,7 @@ def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
             return
         if answer is not None:
             try:
-                sock.sendmsg([answer], _from_where_asked(came), 0, source)
+                sock.sendmsg([answer], _reply_source(came), 0, source)
             except OSError as error:
                 served.note(Note("warning", "arbiter.unsent", f"Cannot reply to {sender}: {error.strerror}"))
 

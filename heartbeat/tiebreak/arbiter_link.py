@@ -9,7 +9,7 @@ import msgspec
 
 from heartbeat.addresses import is_ipv6, with_port, without_zone
 from heartbeat.config.authkeys import AuthKeys
-from heartbeat.config.links import ArbiterPlace
+from heartbeat.config.links import ArbiterAddress
 from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused
 from heartbeat.network.interfaces import family_of, socket_address
 from heartbeat.network.links import LinkError, resolve
@@ -28,7 +28,7 @@ class ArbiterLink:
 
     def __init__(
         self,
-        place: ArbiterPlace | None,
+        place: ArbiterAddress | None,
         keys: AuthKeys,
         bind: str | None,
         note: Callable[[Note], None],
@@ -55,9 +55,9 @@ class ArbiterLink:
         if self._socket is not None:
             asyncio.get_running_loop().add_reader(self._socket.fileno(), self._receive)
 
-    def take(self, keys: AuthKeys) -> None:
+    def set_keys(self, keys: AuthKeys) -> None:
         """Switch to new authentication keys."""
-        self._opener.take(keys)
+        self._opener.set_keys(keys)
 
     def send(self, question: bytes | None) -> None:
         """Send an authenticated request. A send error is treated like a lost packet."""

@@ -35,7 +35,7 @@ class PingNode:
         """Return the time since which a ping address has been continuously reachable."""
         return self._since if not self.configured or self.reaches(now) else now
 
-    def speaks_for_survivor(self, silent_since: Milliseconds, now: Milliseconds) -> bool:
+    def allows_survivor(self, silent_since: Milliseconds, now: Milliseconds) -> bool:
         """Return whether the ping results allow a node that has lost its peer to continue.
 
         After half of deadtime, the peer's silence is not just packet loss. If this node were isolated, pings sent from
@@ -50,6 +50,6 @@ class PingNode:
         answered_until_then = self._asked_at is not None and self._asked_at >= silent_since - self._deadtime_ms
         return not (answered_until_then or self.other_reaches)
 
-    def speaks_for_starter(self, now: Milliseconds) -> bool:
+    def allows_lone_start(self, now: Milliseconds) -> bool:
         """Return whether the ping results allow a node that has not seen its peer to start alone."""
         return not self.configured or self.reaches(now)

@@ -27,9 +27,9 @@ class ArbitersVote:
         self._state: VoteState = "open"
         self._heard_at: Milliseconds | None = None
         self._asks_since: Milliseconds | None = None
-        self.new_life()
+        self.start_incarnation()
 
-    def new_life(self) -> None:
+    def start_incarnation(self) -> None:
         """Discard the previous incarnation's vote and its agreement with the peer."""
         self._sequence = self._answered = self._wanted_since = 0
         self._state = "open"
@@ -53,7 +53,7 @@ class ArbitersVote:
         if self.stance == COUNTS_ON_ARBITER and self._claimed_by is None:
             self._claimed_by = sequence
 
-    def other_said(self, stance: int, answered: int) -> None:
+    def record_peer_mode(self, stance: int, answered: int) -> None:
         """Record the peer's arbiter mode. `answered` is the last heartbeat that the peer acknowledged, or 0."""
         self._other = stance
         if self._claimed_by is not None and answered >= self._claimed_by:
@@ -100,11 +100,11 @@ class ArbitersVote:
         if self._asks_since is None:
             self._asks_since = now
         if not wants:
-            self._take_stance(now)
+            self._update_mode(now)
         holds = self._state == "given"
         return Ask(me, self._sequence, self._arbiter, voters, view, together, wants, holds, down)
 
-    def _take_stance(self, now: Milliseconds) -> None:
+    def _update_mode(self, now: Milliseconds) -> None:
         """Update the arbiter mode. Call this only while the peer is reachable, because it must learn of the change."""
         if self.is_silent(now) and self.stance == COUNTS_ON_ARBITER:
             self.stance = WITHOUT_ARBITER

@@ -11,7 +11,7 @@ import msgspec
 from heartbeat.events import Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Propose, RefusalReason, Refuse, ViewId, Withdraw, view_id
-from heartbeat.views.durable_promises import DurablePromises
+from heartbeat.views.durable_promises import DurableStateTracker
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
 
@@ -56,7 +56,7 @@ class Ballot:
 class Agreement:
     """Runs voting rounds, ensuring that this node votes for strictly increasing view numbers."""
 
-    def __init__(self, me: Member, promises: DurablePromises, voted: int, resend_ms: int, round_ms: int) -> None:
+    def __init__(self, me: Member, promises: DurableStateTracker, voted: int, resend_ms: int, round_ms: int) -> None:
         self._me = me
         self._promises = promises
         self.resend_ms = resend_ms
@@ -142,7 +142,7 @@ class Agreement:
         if now >= ballot.until:
             missing = self._missing(ballot) if ballot.cast else ()
             return [*self.forget_ballot(), RoundFailed(ballot.view, missing=missing)]
-        return self._ask(ballot, now) if ballot.cast else [self._round_at(now)]
+        return self._request_votes(ballot, now) if ballot.cast else [self._round_at(now)]
 
     # voting
 
@@ -179,7 +179,7 @@ class Agreement:
 
     # both
 
-    def promised(self, now: Milliseconds) -> list[AgreementEffect]:
+    def on_persisted(self, now: Milliseconds) -> list[AgreementEffect]:
         """Cast a vote that was waiting for a disk write, if the write has covered its number."""
         ballot = self._ballot
         if ballot is None or ballot.cast or not self._promises.covers(ballot.view.number):
@@ -203,7 +203,7 @@ class Agreement:
         if ballot.view.coordinator != self._me.name:
             return [self._accept(ballot)]
         ballot.accepted.add(self._me.name)
-        return self._conclude(ballot) or self._ask(ballot, now)
+        return self._conclude(ballot) or self._request_votes(ballot, now)
 
     def _conclude(self, ballot: Ballot) -> list[AgreementEffect]:
         others = self._missing(ballot)
@@ -218,7 +218,7 @@ class Agreement:
     def _missing(self, ballot: Ballot) -> tuple[str, ...]:
         return tuple(name for name in ballot.view.names if name not in ballot.accepted)
 
-    def _ask(self, ballot: Ballot, now: Milliseconds) -> list[AgreementEffect]:
+    def _request_votes(self, ballot: Ballot, now: Milliseconds) -> list[AgreementEffect]:
         missing = self._missing(ballot)
         propose = Propose(self._me, ballot.view, ballot.origins, missing if len(ballot.accepted) > 1 else ())
         pause_ms = min(self.resend_ms * (len(missing) // VOTES_PER_RESEND), self.round_ms // 3)

@@ -13,7 +13,7 @@ from ipc.units import Milliseconds
 EARLY_TIMER = "heartbeat.early"
 
 
-class Words(msgspec.Struct, frozen=True):
+class AdvertisedState(msgspec.Struct, frozen=True):
     """The heartbeat fields whose change triggers an early heartbeat."""
 
     status: NodeStatus
@@ -43,8 +43,8 @@ class Announcer:
         self._me = me
         self.timing = timing
         self._sequence = 0
-        self._said: Words | None = None
-        self._news: Words | None = None
+        self._said: AdvertisedState | None = None
+        self._news: AdvertisedState | None = None
         self._is_urgent = False
         """Whether the pending change in `_news` must be sent as soon as possible."""
         self._lost_at: Milliseconds | None = None
@@ -57,7 +57,9 @@ class Announcer:
         """The sequence number of the latest heartbeat."""
         return self._sequence
 
-    def is_due(self, words: Words, now: Milliseconds, *, is_adrift: bool = False, others: int = 0) -> SetTimer | bool:
+    def is_due(
+        self, words: AdvertisedState, now: Milliseconds, *, is_adrift: bool = False, others: int = 0
+    ) -> SetTimer | bool:
         """Return whether to send an early heartbeat now, or a timer for when the rate limit allows it.
 
         The limit prevents a flood while many nodes start. `is_adrift` means that the view is broken and no replacement
@@ -71,7 +73,7 @@ class Announcer:
             self._news, self._is_urgent = words, self._cannot_wait(words, self._said, others)
             is_loss = not set(self._said.hears) <= set(words.hears)
             self._lost_at = (now if self._lost_at is None else self._lost_at) if is_loss else None
-        at = self._time_of_news(len(words.hears), is_adrift=is_adrift)
+        at = self._next_send_time(len(words.hears), is_adrift=is_adrift)
         if now >= at:
             return True
         if at == self._early_at:
@@ -79,7 +81,7 @@ class Announcer:
         self._early_at = at
         return SetTimer(EARLY_TIMER, at)
 
-    def _time_of_news(self, peers: int, *, is_adrift: bool) -> Milliseconds:
+    def _next_send_time(self, peers: int, *, is_adrift: bool) -> Milliseconds:
         soonest, latest = (self._said_at + self.timing.gap_ms(each) for each in (0, peers))
         wait_ms = self.timing.loss_ms(peers)
         if self._is_urgent or (self._lost_at is not None and not wait_ms):
@@ -88,7 +90,7 @@ class Announcer:
             return Milliseconds(latest)
         return Milliseconds(max(soonest, self._lost_at + wait_ms, 0 if is_adrift else latest))
 
-    def _cannot_wait(self, words: Words, said: Words, others: int) -> bool:
+    def _cannot_wait(self, words: AdvertisedState, said: AdvertisedState, others: int) -> bool:
         """Return whether a state change is urgent.
 
         Urgent changes are the loss of the view or the controller, the arrival of the last node needed for the first
@@ -100,7 +102,7 @@ class Announcer:
             return True
         return words.controller not in (said.controller, "up")
 
-    def say(self, words: Words, aside: HeartbeatExtras, now: Milliseconds) -> SendDatagram:
+    def next_heartbeat(self, words: AdvertisedState, aside: HeartbeatExtras, now: Milliseconds) -> SendDatagram:
         """Return the effect that sends the next heartbeat to all nodes."""
         self._said, self._news, self._lost_at = words, None, None
         self._said_at = now
@@ -128,5 +130,5 @@ class Announcer:
         return SendDatagram((), heartbeat)
 
 
-def _is_complete(words: Words, others: int) -> bool:
+def _is_complete(words: AdvertisedState, others: int) -> bool:
     return words.ready and len(words.hears) >= others

@@ -32,10 +32,10 @@ def connected(one: Candidate, other: Candidate) -> bool:
 
 def is_clique(candidates: Sequence[Candidate]) -> bool:
     """Return whether all candidates receive each other's heartbeats."""
-    return next(_unheard(candidates), None) is None
+    return next(_missing_edges(candidates), None) is None
 
 
-def _unheard(candidates: Sequence[Candidate]) -> Iterator[tuple[Member, Member]]:
+def _missing_edges(candidates: Sequence[Candidate]) -> Iterator[tuple[Member, Member]]:
     """Yield each (receiver, sender) pair of candidates for which heartbeats do not arrive."""
     everyone = frozenset(candidate.member for candidate in candidates)
     missing = {hears: everyone - hears for hears in {candidate.hears for candidate in candidates}}
@@ -71,7 +71,7 @@ def choose(
 def _grow(me: Candidate, pool: list[Candidate], keep: frozenset[Member]) -> list[Candidate]:
     strength = _strength([me, *pool])
     apart: dict[Member, set[Member]] = {one.member: set() for one in pool}
-    for listener, speaker in _unheard(pool):
+    for listener, speaker in _missing_edges(pool):
         apart[listener].add(speaker)
         apart[speaker].add(listener)
 

@@ -46,12 +46,12 @@ class Departed:
         """Discard the list of down nodes, because they may restart unnoticed while this node has no view."""
         self._down.clear()
 
-    def outside(self, view: View | None) -> tuple[str, ...]:
+    def known_down(self, view: View | None) -> tuple[str, ...]:
         """Return the sorted names of the non-members that are known to be down. Empty if there is no view."""
         return () if view is None else tuple(sorted(name for name in self._down if name not in view.names))
 
     def lost(self, view: View | None) -> tuple[tuple[str, ...], Milliseconds]:
         """Return the sorted names of the lost nodes that are not known to be down, and the time of the latest loss."""
-        down = self.outside(view)
+        down = self.known_down(view)
         lost = {name: at for name, at in self._lost.items() if name not in down}
         return tuple(sorted(lost)), max(lost.values(), default=NEVER)

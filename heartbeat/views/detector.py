@@ -25,7 +25,7 @@ class _Peer:
     deaf_until: Milliseconds | None = None
     """The time until which the peer's heartbeats are ignored because it failed in another way."""
     circle: frozenset[Member] | None = None
-    """The cached result of `Detector.circle`."""
+    """The cached result of `Detector.reachable_set`."""
 
 
 class Detector:
@@ -53,7 +53,7 @@ class Detector:
         """The incarnations of the live peers, sorted by name."""
         return self._hears
 
-    def circle(self, name: str) -> frozenset[Member]:
+    def reachable_set(self, name: str) -> frozenset[Member]:
         """Return a peer together with the nodes that it receives from. Equal sets are shared, for fast comparison."""
         peer = self._peers[name]
         if peer.circle is None:
@@ -82,7 +82,7 @@ class Detector:
         peer = self._peers.get(name)
         return peer is None or now - peer.heard_at > self._warntime_ms
 
-    def said_goodbye(self, member: Member) -> bool:
+    def announced_leave(self, member: Member) -> bool:
         """Return whether an incarnation announced that it is leaving, even if the node has since restarted."""
         return self._goodbyes.get(member.name) == member
 
@@ -116,7 +116,7 @@ class Detector:
 
     def _appear(self, heartbeat: Heartbeat, now: Milliseconds) -> list[DetectorEffect]:
         self._peers[heartbeat.sender.name] = _Peer(heartbeat, now)
-        self._live(heartbeat)
+        self._mark_alive(heartbeat)
         return [self._timer(heartbeat.sender.name, now), _note_heard(heartbeat, "Receiving heartbeats from")]
 
     def _replace(self, peer: _Peer, heartbeat: Heartbeat, now: Milliseconds) -> list[DetectorEffect]:
@@ -132,14 +132,14 @@ class Detector:
     def _renew(self, peer: _Peer, heartbeat: Heartbeat, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
         effects: list[DetectorEffect] = []
         silent_ms = now - peer.heard_at
-        changed = not _says_the_same(peer.heartbeat, heartbeat)
+        changed = not _same_state(peer.heartbeat, heartbeat)
         if changed and peer.heartbeat.hears != heartbeat.hears:
             peer.circle = None
         peer.heartbeat = heartbeat
         peer.heard_at = now
         if not peer.alive:
             peer.alive = True
-            self._live(heartbeat)
+            self._mark_alive(heartbeat)
             return True, [
                 self._timer(heartbeat.sender.name, now),
                 _note_heard(heartbeat, "Receiving heartbeats again from"),
@@ -168,7 +168,7 @@ class Detector:
         if now < peer.heard_at + self._deadtime_ms:
             again = self._heard if len(self._heard) > 2 * FEW_PEERS else (name,)
             return False, [self._timer(each, self._peers[each].heard_at) for each in again]
-        self._die(peer, now)
+        self._mark_lost(peer, now)
         silent_ms = now - peer.heard_at
         if peer.heartbeat.is_goodbye:
             return True, [
@@ -186,7 +186,7 @@ class Detector:
         peer = self._peers.get(member.name)
         if peer is None or not peer.alive or peer.heartbeat.sender != member:
             return []
-        self._die(peer, now)
+        self._mark_lost(peer, now)
         peer.deaf_until = Milliseconds(now + self._deadtime_ms)
         text = f"{member.name} is treated as lost for {self._deadtime_ms} ms: {reason}"
         return [
@@ -194,7 +194,7 @@ class Detector:
             Note("warning", "peer.suspected", text, {"peer": member.name}),
         ]
 
-    def _live(self, heartbeat: Heartbeat) -> None:
+    def _mark_alive(self, heartbeat: Heartbeat) -> None:
         self._hold(heartbeat)
         if self._lost.get(heartbeat.sender.name, (None, 0))[0] == heartbeat.sender:
             del self._lost[heartbeat.sender.name]
@@ -205,7 +205,7 @@ class Detector:
         if heartbeat.is_goodbye:
             self._goodbyes[heartbeat.sender.name] = heartbeat.sender
 
-    def _die(self, peer: _Peer, now: Milliseconds) -> None:
+    def _mark_lost(self, peer: _Peer, now: Milliseconds) -> None:
         peer.alive = False
         self._lost[peer.heartbeat.sender.name] = (peer.heartbeat.sender, now)
         del self._heard[peer.heartbeat.sender.name]
@@ -218,7 +218,7 @@ class Detector:
         return SetTimer(TIMER_PREFIX + name, Milliseconds(heard_at + self._deadtime_ms))
 
 
-def _says_the_same(old: Heartbeat, new: Heartbeat) -> bool:
+def _same_state(old: Heartbeat, new: Heartbeat) -> bool:
     return (
         old.view == new.view
         and (old.hears is new.hears or old.hears == new.hears)

@@ -11,7 +11,7 @@ Voting for a reserved number needs no write, so a failover does not wait for the
 """
 
 
-class DurablePromises:
+class DurableStateTracker:
     """Tracks requested and completed writes of the durable state. A write counts only after `Persisted`."""
 
     def __init__(self, saved: DurableState) -> None:
@@ -30,13 +30,13 @@ class DurablePromises:
         """The state that will be on disk once all pending writes complete."""
         return self._asked
 
-    def begin_life(self) -> Persist:
+    def allocate_generation(self) -> Persist:
         """Return the write that allocates a new generation and reserves view numbers for it."""
         return self._save(
             replace(self._asked, generation=self._asked.generation + 1, voted=self._asked.voted + RESERVE)
         )
 
-    def keep_nodes(self, nodes: tuple[str, ...]) -> Persist:
+    def save_voters(self, nodes: tuple[str, ...]) -> Persist:
         """Return the write that stores a new list of voters."""
         return self._save(replace(self._asked, nodes=nodes))
 

@@ -12,10 +12,10 @@ from ipc.units import Milliseconds
 
 TIMER_PREFIX = "emptying."
 
-EmptyingEffect = SetTimer | CancelTimer | Note
+DrainEffect = SetTimer | CancelTimer | Note
 
 
-class Emptying:
+class DrainingPeers:
     """Tracks the crashed peers that are still stopping their resources."""
 
     def __init__(self) -> None:
@@ -33,7 +33,7 @@ class Emptying:
         """Return the nodes that reported a failed stop, have not rejoined, and are not known to be `down`."""
         return tuple(sorted(name for name in self._failed if name not in down))
 
-    def heard(self, word: LastWord, now: Milliseconds) -> list[EmptyingEffect]:
+    def on_announcement(self, word: LastWord, now: Milliseconds) -> list[DrainEffect]:
         """Process a crash announcement. The caller must have checked that no later incarnation of the node is known."""
         name = word.sender.name
         known = self._lives.get(name)
@@ -59,14 +59,14 @@ class Emptying:
             note = Note("critical", "peer.not_emptied", text, {"peer": name})
         return [CancelTimer(TIMER_PREFIX + name), note]
 
-    def expire(self, name: str) -> list[EmptyingEffect]:
+    def expire(self, name: str) -> list[DrainEffect]:
         """Stop waiting for a node whose last announcement has expired."""
         if self._lives.pop(name, None) is None:
             return []
         text = f"Lost contact with {name} before it confirmed that its resources had stopped; no longer waiting"
         return [Note("warning", "peer.emptying_silent", text, {"peer": name})]
 
-    def installed(self, view: View) -> list[EmptyingEffect]:
+    def installed(self, view: View) -> list[DrainEffect]:
         """Stop tracking nodes that have rejoined as a new incarnation, since they report their own resources."""
         for member in view.members:
             if member > self._failed.get(member.name, member):

@@ -31,8 +31,8 @@ from heartbeat.timing import Timing
 from heartbeat.views.agreement import ROUND_TIMER, Agreed, Agreement, AgreementEffect, RoundFailed
 from heartbeat.views.clique import Candidate, choose, is_clique
 from heartbeat.views.detector import Detector
-from heartbeat.views.durable_promises import DurablePromises
-from heartbeat.views.view_change import Installed, note_installed, succeed
+from heartbeat.views.durable_promises import DurableStateTracker
+from heartbeat.views.view_change import Installed, compare_views, note_installed
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
@@ -42,7 +42,7 @@ BOUND_TIMER = "membership.bound"
 INITDEAD_TIMER = "membership.initdead"
 SETTLE_TIMER = "membership.settle"
 CONFIRM_TIMER = "membership.confirm"
-LOOK_TIMER = "membership.look"
+EVALUATE_TIMER = "membership.look"
 
 
 class Dropped(msgspec.Struct, frozen=True):
@@ -60,7 +60,9 @@ _Signature = tuple[tuple[Member, ...], tuple[int, ...]]
 class Membership:
     """The membership state of one incarnation. `view` always includes this node, and its number only increases."""
 
-    def __init__(self, me: Member, timing: Timing, promises: DurablePromises, detector: Detector, voted: int) -> None:
+    def __init__(
+        self, me: Member, timing: Timing, promises: DurableStateTracker, detector: Detector, voted: int
+    ) -> None:
         self._me = me
         self._timing = timing
         self._detector = detector
@@ -154,7 +156,7 @@ class Membership:
         self._closed = True
         return self._evaluate(now)
 
-    def heard(self, heartbeat: Heartbeat, changed: bool, now: Milliseconds) -> list[MembershipEffect]:
+    def on_heartbeat(self, heartbeat: Heartbeat, changed: bool, now: Milliseconds) -> list[MembershipEffect]:
         """Process a heartbeat that the failure detector accepted. `changed` is whether the peer's state changed."""
         self._agreement.see_number(heartbeat.voted)
         effects: list[MembershipEffect] = []
@@ -162,7 +164,7 @@ class Membership:
             effects += self._perform(self._agreement.installed_elsewhere(heartbeat.view), now)
         return [*effects, *self._evaluate_soon(now)] if changed else effects
 
-    def hearing_changed(self, now: Milliseconds) -> list[MembershipEffect]:
+    def on_peer_lost(self, now: Milliseconds) -> list[MembershipEffect]:
         """Re-evaluate the view after the failure detector declared a peer lost."""
         return self._evaluate(now)
 
@@ -184,9 +186,9 @@ class Membership:
             case Install(view=view):
                 return self._perform(self._agreement.installed_elsewhere(view), now)
 
-    def promised(self, now: Milliseconds) -> list[MembershipEffect]:
+    def on_persisted(self, now: Milliseconds) -> list[MembershipEffect]:
         """Continue a vote that was waiting for a disk write."""
-        return self._perform(self._agreement.promised(now), now)
+        return self._perform(self._agreement.on_persisted(now), now)
 
     def timer(self, name: str, now: Milliseconds) -> list[MembershipEffect]:
         """Handle a `membership.*` timer by re-evaluating the current state."""
@@ -209,13 +211,13 @@ class Membership:
 
     def _evaluate_soon(self, now: Milliseconds) -> list[MembershipEffect]:
         """Re-evaluate the view, after a short delay if necessary to batch updates from many peers."""
-        at = Milliseconds(self._looked_at + self._timing.look_ms(len(self._detector.heard)))
+        at = Milliseconds(self._looked_at + self._timing.search_interval_ms(len(self._detector.heard)))
         if self._news_at is not None:
             return []
         if now >= at:
             return self._evaluate(now)
         self._news_at = now
-        return [SetTimer(LOOK_TIMER, at)]
+        return [SetTimer(EVALUATE_TIMER, at)]
 
     def _evaluate(self, now: Milliseconds) -> list[MembershipEffect]:
         """Check the connectivity between nodes, and seek a new view if the current one no longer matches it."""
@@ -227,33 +229,35 @@ class Membership:
         effects = self._watch_bound(intact, known_at)
         if intact and self._view is not None and now < self._grows_at and self._may_find_more():
             return [*effects, *self._stop_wanting(now), SetTimer(TRY_TIMER, self._grows_at)]
-        wish = self._wish(intact, now)
+        wish = self._desired_view(intact, now)
         if wish is None:
             return [*effects, *self._stop_wanting(now)]
-        return [*effects, *self._pursue(wish, now)]
+        return [*effects, *self._propose_when_due(wish, now)]
 
     def _is_intact(self, now: Milliseconds) -> bool:
         """Return whether all members are present and connected to each other. True if there is no view."""
         if self._view is None:
             return True
-        if len(self._fit(now)) < len(self._view.members):
+        if len(self._remaining_members(now)) < len(self._view.members):
             return False
         if now < self._settled_at:
             return True
         return is_clique([self._myself(), *self._candidates(now, self._view.members)])
 
-    def _fit(self, now: Milliseconds) -> frozenset[Member]:
+    def _remaining_members(self, now: Milliseconds) -> frozenset[Member]:
         """Return the members that, according to their heartbeats, are still in the current view."""
         if self._view is None:
             return frozenset((self._me,))
         view = view_id(self._view)
-        return frozenset(each for each in self._view.members if each == self._me or self._is_fit(each, view, now))
+        return frozenset(
+            each for each in self._view.members if each == self._me or self._is_still_member(each, view, now)
+        )
 
-    def _is_fit(self, member: Member, view: ViewId, now: Milliseconds) -> bool:
+    def _is_still_member(self, member: Member, view: ViewId, now: Milliseconds) -> bool:
         heartbeat = self._detector.heard.get(member.name)
         if heartbeat is None or heartbeat.sender != member or heartbeat.is_goodbye:
             return False
-        if now >= self._settled_at and self._me not in self._detector.circle(member.name):
+        if now >= self._settled_at and self._me not in self._detector.reachable_set(member.name):
             return False
         if heartbeat.view == view:
             return True
@@ -273,7 +277,7 @@ class Membership:
             return [SetTimer(BOUND_TIMER, self._bound_at)]
         return []
 
-    def _wish(self, intact: bool, now: Milliseconds) -> tuple[Candidate, ...] | None:
+    def _desired_view(self, intact: bool, now: Milliseconds) -> tuple[Candidate, ...] | None:
         """Return the members of the desired view in proposal order, or None if no change is due.
 
         Another view is split only as a last resort and after a delay. When partitions merge, their members become
@@ -283,7 +287,7 @@ class Membership:
             return None
         if intact and not self._may_find_more():
             return None
-        keep = self._fit(now)
+        keep = self._remaining_members(now)
         candidates = self._candidates(now, self._view.members if self._view is not None and self._closed else None)
         for tear in (False, True):
             clique = choose(self._myself(), candidates, keep, tear)
@@ -327,7 +331,7 @@ class Membership:
                 member=heartbeat.sender,
                 view=heartbeat.view,
                 view_size=heartbeat.view_size,
-                hears=self._detector.circle(name),
+                hears=self._detector.reachable_set(name),
                 late=self._detector.is_late(name, now),
             )
             for name, heartbeat in sorted(self._detector.heard.items())
@@ -336,7 +340,7 @@ class Membership:
             and (among is None or heartbeat.sender in among)
         ]
 
-    def _pursue(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
+    def _propose_when_due(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
         """Propose the desired view when it is this node's turn, unless that proposal is already pending."""
         by_name = sorted(wish, key=lambda one: one.member)
         members = tuple(one.member for one in by_name)
@@ -379,7 +383,7 @@ class Membership:
             return []
         if self._agreement.has_voted_for(propose):
             return self._perform(self._agreement.vote_again(), now)
-        reason = self._objection(propose, now)
+        reason = self._rejection_reason(propose, now)
         if reason is not None:
             self._agreement.see_number(propose.view.number)
             return [self._agreement.refusal(propose, reason)]
@@ -396,7 +400,7 @@ class Membership:
             and len(set(view.names)) == len(view.members)
         )
 
-    def _objection(self, propose: Propose, now: Milliseconds) -> RefusalReason | None:
+    def _rejection_reason(self, propose: Propose, now: Milliseconds) -> RefusalReason | None:
         """Return the reason to reject a proposal, or None to vote for it.
 
         A current member may exclude a node that this node still considers alive, so that a failover does not wait for
@@ -441,7 +445,7 @@ class Membership:
         if self._view is None:
             return False
         members = frozenset(propose.view.members)
-        fit = self._fit(now)
+        fit = self._remaining_members(now)
         if fit <= members:
             return False
         if propose.sender not in self._view.members:
@@ -479,7 +483,7 @@ class Membership:
         self._settled_at = Milliseconds(now + self._timing.settle_ms)
         self._confirmed_by = Milliseconds(now + self._timing.deadtime_ms)
         self._grows_at = Milliseconds(now + self._timing.growth_ms(len(view.members) - 1))
-        installed = succeed(self._me, before, view, origins, self._detector, now)
+        installed = compare_views(self._me, before, view, origins, self._detector, now)
         effects: list[MembershipEffect] = [*withdrawal, installed, note_installed(installed)]
         if len(view.members) > 1:
             effects += [SetTimer(SETTLE_TIMER, self._settled_at), SetTimer(CONFIRM_TIMER, self._confirmed_by)]

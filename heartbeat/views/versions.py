@@ -21,13 +21,13 @@ def is_understood(heartbeat: Heartbeat) -> bool:
     return heartbeat.oldest <= NEWEST and heartbeat.newest >= OLDEST
 
 
-class Strangers:
+class IncompatiblePeers:
     """Tracks the peers that share no protocol version with this node. Their heartbeats are ignored."""
 
     def __init__(self) -> None:
         self._told: set[str] = set()
 
-    def heard(self, heartbeat: Heartbeat) -> Iterator[Note]:
+    def warn_once(self, heartbeat: Heartbeat) -> Iterator[Note]:
         """Yield an error the first time that an incompatible peer is seen."""
         name = heartbeat.sender.name
         if name not in self._told:

@@ -22,7 +22,7 @@ class Installed(msgspec.Struct, frozen=True):
     deaf: tuple[Deaf, ...] = ()
 
 
-def succeed(
+def compare_views(
     me: Member, before: View | None, view: View, origins: tuple[int, ...], detector: Detector, now: Milliseconds
 ) -> Installed:
     """Compare a new view with the previous one and return the departures.
@@ -36,7 +36,7 @@ def succeed(
     for member in before.members if before is not None else ():
         assert before is not None
         if member != me and origin.get(member) != before.number:
-            (left if detector.said_goodbye(member) else lost).append(member)
+            (left if detector.announced_leave(member) else lost).append(member)
     times = [detector.lost_at(member) for member in lost]
     return Installed(
         view=view,
@@ -44,11 +44,11 @@ def succeed(
         lost=tuple(member.name for member in lost),
         detected_at=min((at if at is not None else now for at in times), default=Milliseconds(0)),
         still_heard=tuple(member.name for member in lost if member not in origin and member in detector.hears),
-        deaf=tuple(_deaf(me, view, [member for member in lost if member not in origin], detector, now)),
+        deaf=tuple(_failed_paths(me, view, [member for member in lost if member not in origin], detector, now)),
     )
 
 
-def _deaf(me: Member, view: View, gone: list[Member], detector: Detector, now: Milliseconds) -> Iterator[Deaf]:
+def _failed_paths(me: Member, view: View, gone: list[Member], detector: Detector, now: Milliseconds) -> Iterator[Deaf]:
     """Yield the failed (receiver, sender) paths between the members and excluded nodes that are still alive.
 
     Nodes with late heartbeats are skipped, because a dead node still counts as alive until its local timer fires.

@@ -17,9 +17,9 @@ from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.secret_files import MARK
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
-OF_PACEMAKER = Path("/var/lib/pacemaker/lrm/secrets")
+PACEMAKER_SECRETS = Path("/var/lib/pacemaker/lrm/secrets")
 _OURS = "secrets"
 _SIGN = ".sign"
 _BYTES_MAX = 1023
@@ -27,12 +27,12 @@ Values = Mapping[str, bytes]
 """Secret values, keyed by `RESOURCE/NAME`."""
 
 
-def of_pacemaker() -> Values:
+def read_pacemaker_secrets() -> Values:
     """Read Pacemaker's secrets on this node in the same way as its executor. Raises Failure."""
-    return {name: _as_pacemaker_reads(content) for name, content in _read(OF_PACEMAKER, _SIGN).items()}
+    return {name: _as_pacemaker_reads(content) for name, content in _read(PACEMAKER_SECRETS, _SIGN).items()}
 
 
-def of_ours(directories: NodeDirectories) -> Values:
+def read_own_secrets(directories: NodeDirectories) -> Values:
     """Read Pacekeeper's secrets on this node in the same way as its executor. Raises Failure."""
     return {name: content.removesuffix(b"\n") for name, content in _read(directories.state / _OURS, ".new").items()}
 
@@ -50,12 +50,12 @@ def missing(document: Document, values: Values) -> Iterator[str]:
             if f"{resource}/{name}" not in values:
                 yield (
                     f"this node cannot run {resource}, because the secret parameter {name} is missing "
-                    f"from {OF_PACEMAKER}. After migrating all nodes, run 'crm resource secret "
+                    f"from {PACEMAKER_SECRETS}. After migrating all nodes, run 'crm resource secret "
                     f"{resource} set {name}'"
                 )
 
 
-def against_going_back(values: Values) -> Iterator[Finding]:
+def rollback_objections(values: Values) -> Iterator[Finding]:
     """Yield an objection for each secret that Pacemaker would truncate or alter."""
     for name, value in values.items():
         if len(value) > _BYTES_MAX or _as_pacemaker_reads(value) != value:
@@ -66,16 +66,16 @@ def against_going_back(values: Values) -> Iterator[Finding]:
             )
 
 
-def give_back(values: Values) -> None:
+def write_pacemaker_secrets(values: Values) -> None:
     """Write secrets to Pacemaker's directory on this node. Raises Failure."""
     try:
         for name, value in values.items():
-            path = OF_PACEMAKER / name
-            for directory in (OF_PACEMAKER, path.parent):
+            path = PACEMAKER_SECRETS / name
+            for directory in (PACEMAKER_SECRETS, path.parent):
                 make_directory(directory, 0o700)
-            write_whole(path, value + b"\n", 0o600)
+            write_atomically(path, value + b"\n", 0o600)
             sign = md5(value, usedforsecurity=False).hexdigest()
-            write_whole(path.with_name(path.name + _SIGN), f"{sign}\n".encode(), 0o600)
+            write_atomically(path.with_name(path.name + _SIGN), f"{sign}\n".encode(), 0o600)
     except OSError as error:
         raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
 

@@ -26,12 +26,12 @@ from host.joining.new_cluster import DEADTIME_S, authkeys, ha_cf
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
-BEGUN = "pacekeeper-adopts"
+FIRST_NODE_OPTION = "pacekeeper-adopts"
 """The Pacemaker cluster option that names the first migrated node, whose copy of the configuration is used."""
 _KEY_BYTES = 32
-OF_PACEMAKER = ("cluster-infrastructure", "dc-version", "have-watchdog", "last-lrm-refresh", BEGUN)
+PACEMAKER_OPTIONS = ("cluster-infrastructure", "dc-version", "have-watchdog", "last-lrm-refresh", FIRST_NODE_OPTION)
 """The cluster options that describe the Pacemaker cluster itself and are not transferred."""
-_NOT_TAKEN = ("fail-count-", "last-failure-", "shutdown", "probe_complete", "#", "terminate")
+_NOT_TRANSFERRED = ("fail-count-", "last-failure-", "shutdown", "probe_complete", "#", "terminate")
 """The name prefixes of the transient attributes that are not transferred to another cluster manager."""
 
 
@@ -41,8 +41,8 @@ def our_cib(theirs: Document) -> bytes:
     Maintenance mode is enabled, and each node gets a not-yet-migrated mark that holds its transient attributes.
     """
     document = theirs.copy()
-    noted = {node.id: noted_on(theirs, node.id) for node in nodes(theirs)}
-    requests = [without_option(name) for name in OF_PACEMAKER if name in options_of(document)]
+    noted = {node.id: transferable_attributes(theirs, node.id) for node in nodes(theirs)}
+    requests = [without_option(name) for name in PACEMAKER_OPTIONS if name in options_of(document)]
     if pacemaker_marks.are_in(document):
         requests.append(Request("delete", xpath=pacemaker_marks.ALL, multiple=True))
     requests.append(set_property("maintenance-mode", "true"))
@@ -63,10 +63,10 @@ def without_option(name: str) -> Request:
     return Request("delete", xpath=path, multiple=True)
 
 
-def noted_on(document: Document, node_id: str) -> dict[str, str]:
+def transferable_attributes(document: Document, node_id: str) -> dict[str, str]:
     """Return the transient attributes that agents have set on a node, such as promotion scores."""
     found = transient_attributes(document, node_id)
-    return {name: value for name, value in found.items() if not name.startswith(_NOT_TAKEN)}
+    return {name: value for name, value in found.items() if not name.startswith(_NOT_TRANSFERRED)}
 
 
 def our_authkeys(key: bytes, cluster_name: str) -> str:
@@ -116,17 +116,22 @@ def link_and_node_lines(
     own = next((node for node in corosync.nodes if called[node] == here), None)
     if own is None:
         raise Failure(exit_codes.CONFIG, f"corosync.conf contains no address for {here}")
-    links = [_own(written, resolve(written), interfaces, only_ipv6=corosync.only_ipv6) for written in own.addresses]
+    links = [
+        _local_interface(written, resolve(written), interfaces, only_ipv6=corosync.only_ipv6)
+        for written in own.addresses
+    ]
     lines = [*(f"ucast {link.device} {link.address}" for link in links), f"node {here}"]
     for node in corosync.nodes:
         if node is not own:
             for link, written in zip(links, node.addresses, strict=False):
-                lines.append(f"ucast {link.device} {_of_another(called[node], written, resolve(written), link)}")
+                lines.append(f"ucast {link.device} {_peer_address(called[node], written, resolve(written), link)}")
             lines.append(f"node {called[node]}")
     return lines
 
 
-def _own(written: str, found: Sequence[str], interfaces: Sequence[Interface], *, only_ipv6: bool) -> Interface:
+def _local_interface(
+    written: str, found: Sequence[str], interfaces: Sequence[Interface], *, only_ipv6: bool
+) -> Interface:
     """Return the local interface that has this node's address for a link. Raises Failure."""
     meant = [each for each in found if is_ipv6(each) or not only_ipv6 or parsed(written) is not None]
     there = [each for each in interfaces if zone_of(written) in ("", each.device)]
@@ -141,7 +146,7 @@ def _own(written: str, found: Sequence[str], interfaces: Sequence[Interface], *,
     return link
 
 
-def _of_another(node: str, written: str, found: Sequence[str], link: Interface) -> str:
+def _peer_address(node: str, written: str, found: Sequence[str], link: Interface) -> str:
     """Return another node's address for a link, in the link's address family. Raises Failure."""
     ipv6 = is_ipv6(link.address)
     address = next((each for each in found if is_ipv6(each) == ipv6 and not is_loopback(each)), None)

@@ -71,7 +71,7 @@ def read_corosync_conf(
         keys = (f"ring{number}_addr" for number in range(LINKS_MAX))
         addresses = tuple(section.get(key) for key in keys if section.all(key))
         if not addresses:
-            raise _wrong(source, section.line, "the node entry has no ring0_addr")
+            raise _config_error(source, section.line, "the node entry has no ring0_addr")
         nodes.append(CorosyncNode(section.get("nodeid"), section.get("name"), addresses))
     has_nodelist = bool(nodes)
     if not has_nodelist or not all(node.id for node in nodes):
@@ -85,7 +85,7 @@ def read_corosync_conf(
         nodes=tuple(nodes),
         quorum_device=quorum.device.model if quorum.device else "",
         key_file=root.get("totem.keyfile", KEY_FILE_DEFAULT),
-        of_votes=_of_votes(quorum),
+        of_votes=_vote_options(quorum),
         only_ipv6=root.get("totem.ip_version") == "ipv6",
         wait_for_all=root.get("quorum.wait_for_all"),
         has_nodelist=has_nodelist,
@@ -104,10 +104,10 @@ def _with_id(node: CorosyncNode, met: Sequence[CorosyncNode], resolve: Callable[
     return CorosyncNode(next((each.id for each in met if each.addresses[0] in meant), ""), node.name, node.addresses)
 
 
-def _of_votes(quorum: QuorumSettings) -> tuple[str, ...]:
+def _vote_options(quorum: QuorumSettings) -> tuple[str, ...]:
     options = tuple(name for name in ("last_man_standing", "auto_tie_breaker") if name in quorum.requested)
     return (*options, "quorum_votes") if any(node.votes != 1 for node in quorum.nodes) else options
 
 
-def _wrong(source: str, line: int, text: str) -> Failure:
+def _config_error(source: str, line: int, text: str) -> Failure:
     return Failure(exit_codes.CONFIG, f"{source}:{line}: {text}")

@@ -17,7 +17,7 @@ from crmd.corosync_conf import FILE as COROSYNC_CONF
 from crmd.corosync_conf import runs_no_cluster
 from heartbeat.addresses import is_link_local
 from heartbeat.config.corosync_conf import decoded, encoded
-from heartbeat.config.engine import CHANGING, keep_engine
+from heartbeat.config.engine import CHANGING, record_engine
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.messages import Engine
 from heartbeat.network.links import LinkError, own_ipv6_addresses
@@ -35,11 +35,11 @@ from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.problems import render
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 LOG = "engine-change.log"
 _ELECTS_S_MAX = 60.0
-_LOOK_S = 1.0
+_POLL_S = 1.0
 _BOTH, _LOCK = "engine-change.json", "engine-change.lock"
 
 
@@ -50,13 +50,13 @@ class RingFiles(msgspec.Struct, frozen=True):
     key: bytes = b""
 
 
-class _Both(msgspec.Struct, frozen=True):
+class _PreparedFiles(msgspec.Struct, frozen=True):
     ha_cf: dict[Engine, bytes]
     ring: RingFiles
     has_sbd: bool
 
 
-def look(engine: Engine, directories: NodeDirectories) -> list[str]:
+def check_can_switch(engine: Engine, directories: NodeDirectories) -> list[str]:
     """Check that this node can switch to a stack, and return its addresses for Corosync's links. Raises Failure."""
     config = configuration(directories)
     _ha_cf_for(engine, directories)
@@ -87,8 +87,8 @@ def prepare(engine: Engine, ring: RingFiles, directories: NodeDirectories) -> No
     texts = {present: (directories.config / HA_CF).read_bytes(), engine: _ha_cf_for(engine, directories)}
     if present == "corosync":
         ring = RingFiles(COROSYNC_CONF.read_bytes())  # The existing key file stays in place.
-    both = _Both(texts, ring, has_sbd=other_manager.sbd() is not None)
-    write_whole(directories.state / _BOTH, msgspec.json.encode(both), 0o600)
+    both = _PreparedFiles(texts, ring, has_sbd=other_manager.sbd() is not None)
+    write_atomically(directories.state / _BOTH, msgspec.json.encode(both), 0o600)
 
 
 def switch(engine: Engine, directories: NodeDirectories) -> None:
@@ -99,11 +99,11 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
         _wait_for_dc(directories)
         service.stop()
         processes.stop()
-        _put_ring(both.ring, engine, directories)
-        write_whole(directories.config / HA_CF, both.ha_cf[engine], 0o644)
-        keep_engine(directories.state, engine)
+        _install_corosync_files(both.ring, engine, directories)
+        write_atomically(directories.config / HA_CF, both.ha_cf[engine], 0o644)
+        record_engine(directories.state, engine)
         if both.has_sbd:
-            sbd_unit.tie(engine)
+            sbd_unit.bind_to_node(engine)
         make_directory(directories.run, 0o755)
         (directories.run / CHANGING).touch()
         service.start()
@@ -128,7 +128,7 @@ def _wait_for_dc(directories: NodeDirectories) -> None:
                 "to find the cause"
             )
             raise Failure(exit_codes.TIMEOUT, text)
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
 
 
 def refuse_unprepared(directories: NodeDirectories) -> None:
@@ -136,7 +136,7 @@ def refuse_unprepared(directories: NodeDirectories) -> None:
     _prepared(directories)
 
 
-def forget(directories: NodeDirectories) -> None:
+def clean_up(directories: NodeDirectories) -> None:
     """Delete the saved configurations after all nodes have switched. Raises OSError."""
     (directories.state / _BOTH).unlink(missing_ok=True)
     (directories.run / CHANGING).unlink(missing_ok=True)
@@ -171,29 +171,29 @@ def _checked(data: bytes, directories: NodeDirectories, what: str) -> HaConfig:
     return result.config
 
 
-def _prepared(directories: NodeDirectories) -> _Both:
+def _prepared(directories: NodeDirectories) -> _PreparedFiles:
     try:
-        return msgspec.json.decode((directories.state / _BOTH).read_bytes(), type=_Both)
+        return msgspec.json.decode((directories.state / _BOTH).read_bytes(), type=_PreparedFiles)
     except (OSError, msgspec.MsgspecError) as error:
         text = f"this node was not prepared for a change of cluster stack ({directories.state / _BOTH}: {error})"
         raise Failure(exit_codes.CONFIG, f"{text}. Switch the other nodes to the stack that this node uses") from None
 
 
-def _put_ring(files: RingFiles, engine: Engine, directories: NodeDirectories) -> None:
+def _install_corosync_files(files: RingFiles, engine: Engine, directories: NodeDirectories) -> None:
     """Install or retire Corosync's files. Replaced files are kept with the suffix `~`."""
     if engine == "heartbeat":
         # pcs would read an outdated corosync.conf. Keep the file only if a rollback to Pacemaker may need it.
         if not (directories.state / FROM_PACEMAKER).exists():
-            _put_aside(COROSYNC_CONF, b"")
+            _back_up(COROSYNC_CONF, b"")
         return
     make_directory(COROSYNC_CONF.parent, 0o755)
     for path, content, mode in ((Path(KEY_FILE_DEFAULT), files.key, 0o400), (COROSYNC_CONF, files.conf, 0o644)):
         if content:
-            _put_aside(path, content)
-            write_whole(path, content, mode)
+            _back_up(path, content)
+            write_atomically(path, content, mode)
 
 
-def _put_aside(path: Path, unless: bytes) -> None:
+def _back_up(path: Path, unless: bytes) -> None:
     found = path.read_bytes() if path.exists() else unless
     if found != unless and not runs_no_cluster(found.decode(errors="replace")):
         path.replace(f"{path}~")

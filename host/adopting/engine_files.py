@@ -11,7 +11,7 @@ from heartbeat.addresses import is_ipv6
 from heartbeat.config.corosync_conf import BadConf, parse, with_value
 from heartbeat.config.corosync_nodes import LINKS_MAX
 from heartbeat.config.ha_cf import HaConfig
-from heartbeat.config.ha_cf_directives import OF_THE_RING
+from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
 from heartbeat.config.ha_cf_editing import with_times, without_directives
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import with_token
@@ -22,7 +22,7 @@ from host.joining.messages import Interface
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
-_OF_ONE_ENGINE = (*OF_THE_RING, "wait_for_all", "engine")
+_OF_ONE_ENGINE = (*IGNORED_WITH_COROSYNC, "wait_for_all", "engine")
 _ID_MAX = 65535
 """The highest node ID that knet supports."""
 

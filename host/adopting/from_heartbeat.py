@@ -33,22 +33,22 @@ from host.joining import service
 from host.joining.machine import addresses_of, interfaces
 from host.joining.messages import File, Finding
 from host.joining.node_files import AUTHKEYS, FROM_HEARTBEAT, HA_CF, JoinFiles
-from host.joining.node_removal import put_away
+from host.joining.node_removal import deconfigure
 from host.placing import machine
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.problems import render
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 _HARESOURCES = "haresources"
 _FILES = {HA_CF: 0o644, AUTHKEYS: 0o600, _HARESOURCES: 0o644}
 _CRM = re.compile(r"^\s*(?:crm|pacemaker)\s+(?!(?:no|off|false|0|none|n)\b)\w+", re.MULTILINE | re.IGNORECASE)
 _CONNECT_S = 2.0
-Tell = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
-class Classic(msgspec.Struct, frozen=True):
+class HeartbeatCluster(msgspec.Struct, frozen=True):
     """The state of a classic Heartbeat cluster, as seen from this node."""
 
     config: HaConfig
@@ -82,13 +82,13 @@ class Classic(msgspec.Struct, frozen=True):
         return line.node == os.uname().nodename
 
 
-class _Notes(msgspec.Struct, frozen=True):
+class _RollbackState(msgspec.Struct, frozen=True):
     at_boot: bool
     files: dict[str, bytes]
     """The original contents of Heartbeat's configuration files."""
 
 
-def look(directories: NodeDirectories) -> Classic:
+def inspect_cluster(directories: NodeDirectories) -> HeartbeatCluster:
     """Read the configuration and state of the Heartbeat cluster. Raises Failure."""
     here, path = os.uname().nodename, directories.config / HA_CF
     read = read_ha_cf(path, here)
@@ -105,16 +105,18 @@ def look(directories: NodeDirectories) -> Classic:
             exit_codes.CONFIG, "cannot migrate: haresources cannot be imported. Nothing was changed", lines
         ) from None
     others = [node for node in read.config.nodes if node != here]
-    return Classic(
+    return HeartbeatCluster(
         config=read.config,
         is_led_by_pacemaker=_CRM.search(path.read_text(encoding="utf-8", errors="replace")) is not None,
         plan=plan or _without_services(read.config),
         held=heartbeat_here.held(),
         # Heartbeat still reports a node as active for a while after it has migrated.
         active=tuple(
-            node for node in others if heartbeat_here.is_active(node) and not _is_ours(_places_of(read.config, node))
+            node
+            for node in others
+            if heartbeat_here.is_active(node) and not _runs_pacekeeper(_endpoints_of(read.config, node))
         ),
-        is_begun=_is_ours(_places(read.config, others)),
+        is_begun=_runs_pacekeeper(_peer_endpoints(read.config, others)),
     )
 
 
@@ -122,14 +124,14 @@ def _without_services(config: HaConfig) -> ImportPlan:
     return ImportPlan(config.nodes, (), (), (), (("stonith-enabled", "true"),), "0", ())
 
 
-def _places(config: HaConfig, others: list[str]) -> Iterator[tuple[str, int]]:
+def _peer_endpoints(config: HaConfig, others: list[str]) -> Iterator[tuple[str, int]]:
     """Yield the TCP endpoints on which the other nodes would listen if they ran Pacekeeper."""
     named = [on_device(link.address, link.device) for link in config.links if isinstance(link, Ucast)]
     for name in (*named, *others):
-        yield from _places_of(config, name)
+        yield from _endpoints_of(config, name)
 
 
-def _places_of(config: HaConfig, name: str) -> Iterator[tuple[str, int]]:
+def _endpoints_of(config: HaConfig, name: str) -> Iterator[tuple[str, int]]:
     """Yield the TCP endpoints on which Pacekeeper would listen for one host name or address."""
     own = {interface.address for interface in interfaces()}
     port = config.streamport or config.links[0].port
@@ -138,19 +140,19 @@ def _places_of(config: HaConfig, name: str) -> Iterator[tuple[str, int]]:
             yield on_device(address, zone_of(name) or config.links[0].device), port
 
 
-def _is_ours(places: Iterable[tuple[str, int]]) -> bool:
+def _runs_pacekeeper(places: Iterable[tuple[str, int]]) -> bool:
     """Return whether Pacekeeper is listening on any of the endpoints."""
-    return any(_answers(address, port) for address, port in places)
+    return any(_accepts_connection(address, port) for address, port in places)
 
 
-def _answers(address: str, port: int) -> bool:
+def _accepts_connection(address: str, port: int) -> bool:
     """Return whether an endpoint accepts a TCP connection, which classic Heartbeat never does."""
     with suppress(OSError), socket.create_connection((address, port), timeout=_CONNECT_S):
         return True
     return False
 
 
-def against(classic: Classic) -> Iterator[Finding]:
+def migration_objections(classic: HeartbeatCluster) -> Iterator[Finding]:
     """Yield the problems that prevent this node from migrating now."""
     if classic.is_led_by_pacemaker:
         text = (
@@ -188,24 +190,24 @@ def against(classic: Classic) -> Iterator[Finding]:
             )
 
 
-def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
+def adopt(classic: HeartbeatCluster, directories: NodeDirectories, tell: ProgressCallback) -> None:
     """Replace Heartbeat with Pacekeeper on this node. On error, restart Heartbeat and raise Failure."""
     entrance = JoinFiles(directories)
-    entrance.take_back()  # Clean up after an interrupted attempt.
+    entrance.roll_back()  # Clean up after an interrupted attempt.
     files = {name: (directories.config / name).read_bytes() for name in _FILES if (directories.config / name).exists()}
-    notes = _Notes(heartbeat_here.starts_at_boot(), files)
+    notes = _RollbackState(heartbeat_here.starts_at_boot(), files)
     new = [File("config", name, content, _FILES[name]) for name, content in files.items()]
     if not classic.is_begun:
         new.append(File("state", "cib/cib.xml", first_cib(classic.plan), 0o600))
-    settings = unit_settings.of_heartbeat(Document.from_bytes(first_cib(classic.plan)))
+    settings = unit_settings.read_heartbeat_settings(Document.from_bytes(first_cib(classic.plan)))
     is_ours = False  # Whether the unit `heartbeat` now refers to Pacekeeper.
     try:
         entrance.put(new)
-        write_whole(directories.state / FROM_HEARTBEAT, msgspec.json.encode(notes), 0o600)
+        write_atomically(directories.state / FROM_HEARTBEAT, msgspec.json.encode(notes), 0o600)
         tell("stopping Heartbeat; the services keep running")
         heartbeat_here.end(runs_services=classic.runs(here=True))
         is_ours = True
-        unit_settings.carry(settings)
+        unit_settings.write_drop_in(settings)
         machine.claim()
         tell("starting Pacekeeper")
         service.enable()
@@ -217,16 +219,16 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
             _leave_systemd()
             service.enable(wanted=False)
             machine.release()
-        entrance.take_back()
+        entrance.roll_back()
         heartbeat_here.start(notes.at_boot)
         raise
-    for kept in entrance.keep():
+    for kept in entrance.commit():
         shutil.rmtree(kept)  # These backups are identical to the installed files.
 
 
 def _leave_systemd() -> None:
-    unit_settings.drop()
-    unit_settings.leave_units()
+    unit_settings.remove_drop_in()
+    unit_settings.release_resource_units()
 
 
 def first_cib(plan: ImportPlan) -> bytes:
@@ -243,23 +245,23 @@ def is_adopted(directories: NodeDirectories) -> bool:
 
 def will_fence(directories: NodeDirectories) -> bool:
     """Return whether the original ha.cf, which a rollback restores, makes Heartbeat fence unreachable nodes."""
-    found = parse_ha_cf(_kept(directories).files[HA_CF], directories.config / HA_CF, os.uname().nodename)
+    found = parse_ha_cf(_read_rollback_state(directories).files[HA_CF], directories.config / HA_CF, os.uname().nodename)
     return found.config is not None and bool(found.config.stonith)
 
 
-def _kept(directories: NodeDirectories) -> _Notes:
-    return msgspec.json.decode((directories.state / FROM_HEARTBEAT).read_bytes(), type=_Notes)
+def _read_rollback_state(directories: NodeDirectories) -> _RollbackState:
+    return msgspec.json.decode((directories.state / FROM_HEARTBEAT).read_bytes(), type=_RollbackState)
 
 
-def give_back(directories: NodeDirectories, *, runs_services: bool, tell: Tell) -> None:
+def roll_back(directories: NodeDirectories, *, runs_services: bool, tell: ProgressCallback) -> None:
     """Return this node to Heartbeat, with its original configuration files. Raises Failure."""
-    notes = _kept(directories)
+    notes = _read_rollback_state(directories)
     tell("stopping Pacekeeper; the services keep running")
     service.stop()
     _leave_systemd()
-    put_away(directories)
+    deconfigure(directories)
     for name, content in notes.files.items():
-        write_whole(directories.config / name, content, _FILES[name])
+        write_atomically(directories.config / name, content, _FILES[name])
     tell("starting Heartbeat")
     heartbeat_here.start(notes.at_boot)
     if runs_services:

@@ -26,22 +26,22 @@ from cib.typed.status_view import node_states
 from cib.values.attribute_names import LEFT_RUNNING
 from cib.values.other_manager_mark import OTHER_MANAGER
 from crmd.remote_access import machines
-from heartbeat.config.engine import keep_engine
+from heartbeat.config.engine import record_engine
 from heartbeat.messages import Status
 from host.adopting import cib_secrets, handed_tickets, other_manager, pacemaker_marks, ring_groups, unit_settings
 from host.adopting.converting import (
-    BEGUN,
-    OF_PACEMAKER,
+    FIRST_NODE_OPTION,
+    PACEMAKER_OPTIONS,
     ha_cf_on_corosync,
-    noted_on,
     options_of,
     our_authkeys,
     our_cib,
     our_ha_cf,
+    transferable_attributes,
     without_option,
 )
 from host.adopting.corosync_conf import Corosync, read_corosync_conf
-from host.adopting.objections import KEEP, objections, of_absent_nodes
+from host.adopting.objections import KEEP, objections, offline_node_objections
 from host.joining import service
 from host.joining.machine import interfaces
 from host.joining.messages import File, Finding
@@ -51,13 +51,13 @@ from host.placing import machine
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 COROSYNC_CONF = Path("/etc/corosync/corosync.conf")
-Tell = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
-class Theirs(msgspec.Struct, frozen=True):
+class PacemakerCluster(msgspec.Struct, frozen=True):
     """The state of a Corosync and Pacemaker cluster, as seen from this node."""
 
     corosync: Corosync
@@ -77,7 +77,7 @@ class Theirs(msgspec.Struct, frozen=True):
     @property
     def first(self) -> str:
         """The name of the first node that migrated, or an empty string if none has."""
-        return options_of(self.document).get(BEGUN, "")
+        return options_of(self.document).get(FIRST_NODE_OPTION, "")
 
     @property
     def others(self) -> tuple[str, ...]:
@@ -86,14 +86,14 @@ class Theirs(msgspec.Struct, frozen=True):
         return tuple(state.uname for state in node_states(self.document) if state.crmd and state.uname != here)
 
 
-class Notes(msgspec.Struct, frozen=True):
+class RollbackState(msgspec.Struct, frozen=True):
     """The state that a node saves for a rollback to Pacemaker."""
 
     enabled: tuple[str, ...]
     """The systemd units that were enabled before the migration."""
 
 
-def look(*, keeps_corosync: bool = False) -> Theirs:
+def inspect_cluster(*, keeps_corosync: bool = False) -> PacemakerCluster:
     """Read the configuration and state of the running Pacemaker cluster. Raises Failure."""
     try:
         # On Corosync, Pacekeeper reads the nodes only from the file.
@@ -104,11 +104,11 @@ def look(*, keeps_corosync: bool = False) -> Theirs:
     except OSError as error:
         raise Failure(exit_codes.CONFIG, f"cannot read the Corosync configuration: {error}") from None
     document = other_manager.read_cib()
-    settings = unit_settings.of_pacemaker(document)
-    return Theirs(corosync, key, document, cib_secrets.of_pacemaker(), settings, keeps_corosync)
+    settings = unit_settings.read_pacemaker_settings(document)
+    return PacemakerCluster(corosync, key, document, cib_secrets.read_pacemaker_secrets(), settings, keeps_corosync)
 
 
-def against(theirs: Theirs) -> Iterator[Finding]:
+def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
     """Yield the problems that prevent this node from migrating now."""
     configuration = theirs.document.section("configuration")
     assert configuration is not None
@@ -123,7 +123,7 @@ def against(theirs: Theirs) -> Iterator[Finding]:
             "same cluster stack",
         )
     elif theirs.keeps_corosync and not is_marked:
-        yield from of_absent_nodes(_absent(theirs, theirs.document), "Pacemaker")
+        yield from offline_node_objections(_absent(theirs, theirs.document), "Pacemaker")
     if not theirs.keeps_corosync and machine in theirs.names.values():
         try:
             our_ha_cf(theirs.corosync, theirs.names, machine, tuple(interfaces()))
@@ -139,24 +139,24 @@ def against(theirs: Theirs) -> Iterator[Finding]:
         )
 
 
-def _absent(theirs: Theirs, document: Document) -> set[str]:
+def _absent(theirs: PacemakerCluster, document: Document) -> set[str]:
     """Return the nodes in Corosync's node list on which Pacemaker is not running, according to its CIB."""
     listed = {theirs.names.get(node.id) or node.name or node.addresses[0] for node in theirs.corosync.nodes}
     return listed - {state.uname for state in node_states(document) if state.crmd}
 
 
-def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
+def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: ProgressCallback) -> Document:
     """Replace Pacemaker with Pacekeeper on this node.
 
     Return Pacemaker's last CIB, from which the caller must transfer the tickets. On error, restart Pacemaker and raise
     Failure.
     """
     here, entrance = os.uname().nodename, JoinFiles(directories)
-    entrance.take_back()  # Clean up after an interrupted attempt.
+    entrance.roll_back()  # Clean up after an interrupted attempt.
     tell("putting Pacemaker in maintenance mode")
     other_manager.set_option("maintenance-mode", "true")
     if not theirs.first:
-        other_manager.set_option(BEGUN, here)
+        other_manager.set_option(FIRST_NODE_OPTION, here)
     enabled, left, keeps = other_manager.enabled(), None, theirs.keeps_corosync
     begins = not theirs.first and not pacemaker_marks.are_in(theirs.document)
     try:
@@ -164,44 +164,44 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
             other_manager.mark(theirs.document)
         other_manager.wait_until_idle()
         # Any node that is still a member after these writes has received them.
-        for finding in of_absent_nodes(
+        for finding in offline_node_objections(
             _absent(theirs, other_manager.read_cib()) if keeps and begins else (), "Pacemaker"
         ):
             raise Failure(exit_codes.UNSAFE, finding.text, (finding.remedy,))
         entrance.put(_files(theirs, here))
-        keep_engine(directories.state, "corosync" if keeps else "heartbeat")
-        write_whole(directories.state / FROM_PACEMAKER, msgspec.json.encode(Notes(enabled)), 0o600)
+        record_engine(directories.state, "corosync" if keeps else "heartbeat")
+        write_atomically(directories.state / FROM_PACEMAKER, msgspec.json.encode(RollbackState(enabled)), 0o600)
         tell(f"stopping Pacemaker{'' if keeps else ' and Corosync'}; the services keep running")
         left = other_manager.read_cib()
-        other_manager.merge_status(handed_tickets.marking(handed_tickets.marks(left)))
+        other_manager.merge_status(handed_tickets.status_with_marks(handed_tickets.marks(left)))
         other_manager.stop(keeps_corosync=keeps)
-        unit_settings.carry(theirs.settings)
+        unit_settings.write_drop_in(theirs.settings)
         machine.claim()
         tell("starting Pacekeeper")
         service.enable()
         service.start()
     except BaseException:
         tell("the migration failed; restarting Pacemaker")
-        _return(theirs.document, enabled, entrance.take_back, keeps_corosync=keeps)
+        _restore_pacemaker(theirs.document, enabled, entrance.roll_back, keeps_corosync=keeps)
         if left is not None:
             with suppress(Failure):  # Report the original error instead.
                 _bring_tickets_back(left)
-                other_manager.merge_status(handed_tickets.marking(handed_tickets.former_marks(left)))
+                other_manager.merge_status(handed_tickets.status_with_marks(handed_tickets.former_marks(left)))
         if not theirs.first:
-            other_manager.forget_option(BEGUN)
+            other_manager.delete_option(FIRST_NODE_OPTION)
         if begins:
             # No node has migrated, so Pacemaker can manage the services again.
             other_manager.unmark()
             other_manager.set_option("maintenance-mode", options_of(theirs.document).get("maintenance-mode", "false"))
         raise
-    entrance.keep()
+    entrance.commit()
     return left
 
 
-def _files(theirs: Theirs, here: str) -> list[File]:
+def _files(theirs: PacemakerCluster, here: str) -> list[File]:
     if theirs.keeps_corosync:
         # The first migrated node may have failed since, and it had the only copy of the new CIB.
-        ha_cf, brings_cib = ha_cf_on_corosync(), not ring_groups.with_ours(ring_groups.look())
+        ha_cf, brings_cib = ha_cf_on_corosync(), not ring_groups.with_ours(ring_groups.query_groups())
     else:
         ha_cf = our_ha_cf(theirs.corosync, theirs.names, here, tuple(interfaces()))
         brings_cib = theirs.first in ("", here)
@@ -214,53 +214,55 @@ def _files(theirs: Theirs, here: str) -> list[File]:
     return files
 
 
-def against_going_back(ours: Document, status: Status, directories: NodeDirectories) -> Iterator[Finding]:
+def rollback_objections(ours: Document, status: Status, directories: NodeDirectories) -> Iterator[Finding]:
     """Yield the problems that prevent this node from returning to Pacemaker. Raises Failure."""
-    yield from cib_secrets.against_going_back(cib_secrets.of_ours(directories))
-    if status.engine == "corosync" and not _gone(ours):
+    yield from cib_secrets.rollback_objections(cib_secrets.read_own_secrets(directories))
+    if status.engine == "corosync" and not _pacemaker_nodes(ours):
         members = status.view.names if status.view is not None else ()
-        yield from of_absent_nodes(set(voters(ours)) - {*members, status.node}, "Pacekeeper")
+        yield from offline_node_objections(set(voters(ours)) - {*members, status.node}, "Pacekeeper")
 
 
-def _gone(ours: Document) -> set[str]:
+def _pacemaker_nodes(ours: Document) -> set[str]:
     """Return the other nodes of the shared Corosync ring that belong to Pacemaker. Raises Failure."""
-    groups = ring_groups.look()
+    groups = ring_groups.query_groups()
     others = [node for node in nodes(ours) if node.id not in ring_groups.with_ours(groups)]
     running = ring_groups.with_pacemaker(groups)
     found = {node.uname for node in others if node.id in running or OTHER_MANAGER in node.attributes}
     return found - {os.uname().nodename}
 
 
-def notes(directories: NodeDirectories) -> Notes:
+def read_rollback_state(directories: NodeDirectories) -> RollbackState:
     """Read the saved rollback state. Raises Failure if this node was not migrated from Pacemaker."""
     try:
-        return msgspec.json.decode((directories.state / FROM_PACEMAKER).read_bytes(), type=Notes)
+        return msgspec.json.decode((directories.state / FROM_PACEMAKER).read_bytes(), type=RollbackState)
     except (OSError, msgspec.MsgspecError):
         text = "cannot roll back: this node was not migrated from Corosync and Pacemaker"
         raise Failure(exit_codes.CONFIG, text) from None
 
 
-def give_back(ours: Document, directories: NodeDirectories, tell: Tell, *, keeps_corosync: bool = False) -> list[str]:
+def roll_back(
+    ours: Document, directories: NodeDirectories, tell: ProgressCallback, *, keeps_corosync: bool = False
+) -> list[str]:
     """Return this node to Pacemaker, with the current configuration, secrets and tickets. Raises Failure.
 
     Return the nodes that may still run Pacekeeper. While there are any, all nodes stay in maintenance in Pacemaker.
     """
-    enabled = notes(directories).enabled
+    enabled = read_rollback_state(directories).enabled
     here = os.uname().nodename
-    noted = next((noted_on(ours, node.id) for node in nodes(ours) if node.uname == here), {})
-    cib_secrets.give_back(cib_secrets.of_ours(directories))
+    noted = next((transferable_attributes(ours, node.id) for node in nodes(ours) if node.uname == here), {})
+    cib_secrets.write_pacemaker_secrets(cib_secrets.read_own_secrets(directories))
     tell("stopping Pacekeeper; the services keep running")
     _stop(keeps_corosync=keeps_corosync)
     tell(f"starting {'' if keeps_corosync else 'Corosync and '}Pacemaker")
-    _return(ours, enabled, lambda: _put_away(directories), keeps_corosync=keeps_corosync)
+    _restore_pacemaker(ours, enabled, lambda: _retire_own_files(directories), keeps_corosync=keeps_corosync)
     theirs = other_manager.read_cib()
-    staying = sorted(set(voters(ours)) - _gone(ours) - {here}) if keeps_corosync else []
-    wanted = their_configuration(ours, theirs, is_marked=bool(staying))
+    staying = sorted(set(voters(ours)) - _pacemaker_nodes(ours) - {here}) if keeps_corosync else []
+    wanted = configuration_for_pacemaker(ours, theirs, is_marked=bool(staying))
     if _configuration(theirs) != _configuration(wanted):
         other_manager.replace_configuration(wanted)
     _bring_tickets_back(ours)
     for name, value in noted.items():
-        other_manager.note(name, value)
+        other_manager.set_transient_attribute(name, value)
     (directories.state / FROM_PACEMAKER).unlink()
     return staying
 
@@ -272,17 +274,17 @@ def _stop(*, keeps_corosync: bool) -> None:
         service.stop()
 
 
-def _put_away(directories: NodeDirectories) -> None:
+def _retire_own_files(directories: NodeDirectories) -> None:
     """Rename ha.cf and delete the remote access files. Corosync's files remain, because Pacemaker needs them."""
     (directories.config / HA_CF).rename(directories.config / f"{HA_CF}{REMOVED}")
     shutil.rmtree(directories.config / machines.DIRECTORY, ignore_errors=True)
 
 
 def _bring_tickets_back(left: Document) -> None:
-    other_manager.merge_status(handed_tickets.bringing(left, other_manager.read_cib()))
+    other_manager.merge_status(handed_tickets.changes_to_transfer(left, other_manager.read_cib()))
 
 
-def _return(
+def _restore_pacemaker(
     cib: Document, enabled: tuple[str, ...], put_files_away: Callable[[], None], *, keeps_corosync: bool
 ) -> None:
     """Stop and disable Pacekeeper, undo its system changes, and start Pacemaker."""
@@ -290,28 +292,30 @@ def _return(
         _stop(keeps_corosync=keeps_corosync)
     finally:
         put_files_away()
-        unit_settings.drop()
-        unit_settings.leave_units(to_pacemaker=cib)
+        unit_settings.remove_drop_in()
+        unit_settings.release_resource_units(to_pacemaker=cib)
         service.enable(wanted=False)
         machine.release()
         other_manager.start(enabled)
 
 
-def their_configuration(ours: Document, theirs: Document, *, is_marked: bool = False) -> Document:
+def configuration_for_pacemaker(ours: Document, theirs: Document, *, is_marked: bool = False) -> Document:
     """Convert the current configuration for Pacemaker.
 
     Enable maintenance mode, keep Pacemaker's own options and remove Pacekeeper's. If `is_marked`, some nodes still run
     Pacekeeper, so also put every node in maintenance.
     """
     document, own = ours.copy(), options_of(theirs)
-    requests = [without_option(name) for name in (*OF_PACEMAKER, LAST_NODE_ID) if name in options_of(ours)]
+    requests = [without_option(name) for name in (*PACEMAKER_OPTIONS, LAST_NODE_ID) if name in options_of(ours)]
     requests += [
         delete_node_attribute(node.id, mark)
         for node in nodes(ours)
         for mark in (OTHER_MANAGER, LEFT_RUNNING)
         if mark in node.attributes
     ]
-    requests += [set_property(name, own[name]) for name in OF_PACEMAKER if name in own and name != BEGUN]
+    requests += [
+        set_property(name, own[name]) for name in PACEMAKER_OPTIONS if name in own and name != FIRST_NODE_OPTION
+    ]
     if is_marked:
         requests.append(Request("modify", section="nodes", xml=pacemaker_marks.marking(ours)))
     apply_requests(document, [*requests, set_property("maintenance-mode", "true")])

@@ -30,12 +30,12 @@ def former_marks(left: Document) -> dict[str, str]:
     return {ticket.id: ticket.attributes.get(HANDED, "") for ticket in _with_state(left)}
 
 
-def marking(wanted: Mapping[str, str]) -> bytes:
+def status_with_marks(wanted: Mapping[str, str]) -> bytes:
     """Return a status fragment that records the given ticket digests."""
     return _status({name: {HANDED: mark} for name, mark in wanted.items()})
 
 
-def bringing(left: Document, reached: Document) -> bytes:
+def changes_to_transfer(left: Document, reached: Document) -> bytes:
     """Return a status fragment with the tickets to copy from the old CIB `left` to the new CIB `reached`, if any."""
     there = {ticket.id: ticket for ticket in _with_state(reached)}
     news = {
@@ -47,7 +47,7 @@ def bringing(left: Document, reached: Document) -> bytes:
     return _status(news)
 
 
-def merging(status: bytes) -> list[Request]:
+def merge_requests(status: bytes) -> list[Request]:
     """Return the requests that merge a status fragment into Pacekeeper's CIB."""
     return [Request(op="modify", section="status", xml=status)] if status else []
 

@@ -23,7 +23,7 @@ _STATUS = "/usr/bin/cl_status"
 _ENDS_S_MAX = 30.0
 _SETTLES_S_MAX = 900.0
 """How long to wait for Heartbeat to acquire its services. It first waits for `initdead`, which can be long."""
-_LOOK_S = 0.2
+_POLL_S = 0.2
 
 
 def runs() -> bool:
@@ -38,12 +38,12 @@ def held() -> str:
 
 def is_active(node: str) -> bool:
     """Return whether Heartbeat reports a node as active."""
-    return _answer(_STATUS, "nodestatus", node) == "active"
+    return _output_of(_STATUS, "nodestatus", node) == "active"
 
 
 def starts_at_boot() -> bool:
     """Return whether Heartbeat's systemd unit is enabled."""
-    return _answer("systemctl", "is-enabled", UNIT) == "enabled"
+    return _output_of("systemctl", "is-enabled", UNIT) == "enabled"
 
 
 def end(runs_services: bool) -> None:
@@ -61,7 +61,7 @@ def end(runs_services: bool) -> None:
     while _processes():
         if time.monotonic() > until:
             raise Failure(exit_codes.TIMEOUT, f"Heartbeat is still running after {_ENDS_S_MAX:.0f} s")
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
 
 
 def start(at_boot: bool) -> None:
@@ -74,17 +74,17 @@ def start(at_boot: bool) -> None:
 def wait_until_it_holds(wanted: str) -> None:
     """Wait until a restarted Heartbeat has acquired the running services. Raises Failure on timeout."""
     until = time.monotonic() + _SETTLES_S_MAX
-    while (now := _answer(_STATUS, "rscstatus")) != wanted:
+    while (now := _output_of(_STATUS, "rscstatus")) != wanted:
         if time.monotonic() > until:
             text = (
                 f"Heartbeat has not acquired its services after {_SETTLES_S_MAX:.0f} s: its resource "
                 f"status is '{now}' instead of '{wanted}'"
             )
             raise Failure(exit_codes.TIMEOUT, text, ("  Check the log file that /etc/ha.d/ha.cf specifies.",))
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
 
 
-def _answer(*command: str) -> str:
+def _output_of(*command: str) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
 
 

@@ -11,7 +11,7 @@ from cib.tree.name_values import values_of
 from cib.tree.xml import Element
 from host.adopting.corosync_conf import Corosync
 from host.joining.messages import Finding
-from manage.configuration.on_corosync import what_needs_corosync
+from manage.configuration.on_corosync import corosync_dependent_service
 from stonith.sbd import SETTINGS
 
 KEEP = "--keep-corosync"
@@ -36,7 +36,7 @@ def objections(
     """Yield the problems that prevent a migration without downtime. `machine` is the output of `uname -n`."""
     for primitive in configuration.iter("primitive", "template"):
         kind = (primitive.get("type") or "").lower()
-        if not keeps_corosync and (needs := what_needs_corosync(primitive)):
+        if not keeps_corosync and (needs := corosync_dependent_service(primitive)):
             yield Finding(f"resource {primitive.get('id')} is {needs}, which requires Corosync", _KEEP_IT)
         elif why := why_not_run(primitive.get("class")):
             yield Finding(f"resource {primitive.get('id')}: {why}", _STAY)
@@ -44,13 +44,13 @@ def objections(
             name = primitive.get("id", "")
             yield Finding(
                 f"remote node {name} runs Pacemaker Remote, which Pacekeeper cannot connect to",
-                _comes_later(name, "remote", "delete its resource"),
+                _readd_advice(name, "remote", "delete its resource"),
             )
         elif name := values_of([primitive], "meta_attributes").get("remote-node", ""):
             text = (
                 f"guest node {name} in {primitive.get('id')} runs Pacemaker Remote, which Pacekeeper cannot connect to"
             )
-            yield Finding(text, _comes_later(name, "guest", "delete 'remote-node' from its resource"))
+            yield Finding(text, _readd_advice(name, "guest", "delete 'remote-node' from its resource"))
     for bundle in configuration.iter("bundle"):
         if bundle.find("primitive") is not None:
             yield Finding(f"bundle {bundle.get('id')} runs Pacemaker Remote in its containers", _BUNDLE)
@@ -58,13 +58,13 @@ def objections(
         text = f"the cluster has a quorum device ({corosync.quorum_device}), which requires Corosync"
         yield Finding(text, f"{_KEEP_IT}, or remove the device first and configure an arbiter in ha.cf afterwards")
     if keeps_corosync:
-        yield from _on_one_ring(corosync, configuration, sbd)
+        yield from _shared_ring_objections(corosync, configuration, sbd)
     elif sbd is not None:
         yield Finding(
             "sbd is running and would stop together with Corosync",
             f"{_KEEP_IT}, or switch to another fencing device first",
         )
-    yield from _not_met(corosync, configuration)
+    yield from _nodes_without_address(corosync, configuration)
     names = sorted(node.get("uname", "") for node in configuration.iter("node"))
     if machine not in names:
         yield Finding(
@@ -73,7 +73,7 @@ def objections(
         )
 
 
-def _not_met(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
+def _nodes_without_address(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
     """Report nodes whose address is unknown. The generated ha.cf files would disagree on the voters."""
     if corosync.has_nodelist and all(node.id for node in corosync.nodes):
         return
@@ -88,7 +88,7 @@ def _not_met(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
             )
 
 
-def _on_one_ring(corosync: Corosync, configuration: Element, sbd: Sbd | None) -> Iterator[Finding]:
+def _shared_ring_objections(corosync: Corosync, configuration: Element, sbd: Sbd | None) -> Iterator[Finding]:
     if sbd is not None and not sbd.has_disks:
         yield Finding("diskless sbd is running and would reset this machine when Pacemaker stops", _SBD_AWAY)
     elif sbd is not None and sbd.watches_cluster:
@@ -110,7 +110,7 @@ def _on_one_ring(corosync: Corosync, configuration: Element, sbd: Sbd | None) ->
             )
 
 
-def of_absent_nodes(absent: Collection[str], manager: str) -> Iterator[Finding]:
+def offline_node_objections(absent: Collection[str], manager: str) -> Iterator[Finding]:
     """Report offline nodes, which make it unsafe to begin a migration on a shared Corosync ring."""
     if absent:
         yield Finding(
@@ -122,7 +122,7 @@ def of_absent_nodes(absent: Collection[str], manager: str) -> Iterator[Finding]:
         )
 
 
-def _comes_later(name: str, kind: str, how: str) -> str:
+def _readd_advice(name: str, kind: str, how: str) -> str:
     return (
         f"move its services to other nodes and {how}. After the migration, replace pacemaker_remote with "
         f"Pacekeeper there and run 'crm cluster add --{kind} {name}'"

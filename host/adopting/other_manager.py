@@ -23,7 +23,7 @@ ASIDE = ".distrib"
 UNITS = ("pacemaker", "corosync")
 """The systemd units, in the order in which they are stopped."""
 RUNS_S_MAX = 120.0
-_LOOK_S = 0.5
+_POLL_S = 0.5
 _CONFIGURATION = "crm_config"
 
 
@@ -55,12 +55,12 @@ def set_option(name: str, value: str) -> None:
     _tool("crm_attribute", "--type", _CONFIGURATION, "--name", name, "--update", value)
 
 
-def forget_option(name: str) -> None:
+def delete_option(name: str) -> None:
     """Delete a cluster option in Pacemaker. Raises Failure."""
     _tool("crm_attribute", "--type", _CONFIGURATION, "--name", name, "--delete")
 
 
-def note(name: str, value: str) -> None:
+def set_transient_attribute(name: str, value: str) -> None:
     """Set a transient attribute of this node in Pacemaker. Raises Failure."""
     _tool("attrd_updater", "--name", name, "--update", value)
 
@@ -126,7 +126,7 @@ def start(starting_at_boot: Iterable[str]) -> None:
             raise Failure(
                 exit_codes.TIMEOUT, f"Pacemaker was started but has not elected a DC after {RUNS_S_MAX:.0f} s"
             )
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
 
 
 def _has_coordinator() -> bool:

@@ -10,14 +10,16 @@ from cib.requests import Request
 from cib.settings import set_node_attribute
 from cib.values.other_manager_mark import ENGINE, LIFE, OTHER_MANAGER, to_text
 from heartbeat.messages import Member
-from host.adopting.converting import noted_on
+from host.adopting.converting import transferable_attributes
 
 
 def marking(document: Document, going: Iterable[Member], engine: str = "") -> list[Request]:
     """Return requests that mark the `going` members as leaving, for the stack `engine` or else for another manager."""
     lives = {member.name: {LIFE: str(member.generation)} | ({ENGINE: engine} if engine else {}) for member in going}
     return [
-        set_node_attribute(node.id, OTHER_MANAGER, to_text(noted_on(document, node.id) | lives[node.uname]))
+        set_node_attribute(
+            node.id, OTHER_MANAGER, to_text(transferable_attributes(document, node.id) | lives[node.uname])
+        )
         for node in nodes(document)
         if node.uname in lives
     ]

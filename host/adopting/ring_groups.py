@@ -11,7 +11,7 @@ Groups = dict[str, frozenset[str]]
 """The member node IDs of each process group."""
 
 
-def look() -> Groups:
+def query_groups() -> Groups:
     """Return the process groups of the running Corosync. Raises Failure."""
     return read_groups(run_program(["corosync-cpgtool"]))
 

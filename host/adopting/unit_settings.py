@@ -21,9 +21,9 @@ from lrmd.classes.lsb import LsbClass
 from lrmd.classes.systemd import unit_name
 from lrmd.systemd import drop_in
 from manage.agents.metadata import units
-from manage.agents.starters import Starters, settings_in
+from manage.agents.starters import UnitDependencies, settings_in
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
 ENVIRONMENTS = (Path("/etc/default/pacemaker"), Path("/etc/sysconfig/pacemaker"))
@@ -57,9 +57,9 @@ class UnitSettings(Struct, frozen=True):
         return [*self.unit, *self.service]
 
 
-def of_pacemaker(cib: Document) -> UnitSettings:
+def read_pacemaker_settings(cib: Document) -> UnitSettings:
     """Collect the settings for Corosync and Pacemaker from drop-ins, other units and environment files."""
-    starters, resources = Starters(units()), _units_of(cib)
+    starters, resources = UnitDependencies(units()), _units_of(cib)
     unit: list[str] = []
     service: list[str] = []
     left: list[str] = []
@@ -73,7 +73,7 @@ def of_pacemaker(cib: Document) -> UnitSettings:
                 unit += _dependencies(key, value.split(), resources)
             elif _OF_UNIT.fullmatch(key) and value:
                 unit.append(f"{key}={value}")
-            elif _OF_SERVICE.fullmatch(key) and name == _PACEMAKER and value and _holds_for_us(key, value):
+            elif _OF_SERVICE.fullmatch(key) and name == _PACEMAKER and value and _is_transferable(key, value):
                 service.append(f"{key}={value}")
             elif key not in _WITHOUT_EFFECT and value:
                 left.append(
@@ -93,7 +93,7 @@ def of_pacemaker(cib: Document) -> UnitSettings:
     return UnitSettings(tuple(dict.fromkeys(unit)), tuple(service), tuple(left))
 
 
-def of_heartbeat(cib: Document) -> UnitSettings:
+def read_heartbeat_settings(cib: Document) -> UnitSettings:
     """Collect the dependencies of classic Heartbeat's unit.
 
     Its drop-ins still apply, since the unit name is the same.
@@ -105,27 +105,27 @@ def of_heartbeat(cib: Document) -> UnitSettings:
     )
 
 
-def carry(settings: UnitSettings) -> None:
+def write_drop_in(settings: UnitSettings) -> None:
     """Write the settings to a drop-in, which takes effect at the next daemon-reload. Raises Failure."""
     if not settings.lines():
-        drop()
+        remove_drop_in()
         return
     text = "\n".join([f"{_HEAD}[Unit]", *settings.unit, "", "[Service]", *settings.service, ""])
     try:
         make_directory(CARRIED.parent, 0o755)
-        write_whole(CARRIED, text.encode(), 0o644)
+        write_atomically(CARRIED, text.encode(), 0o644)
     except OSError as error:
         raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {CARRIED}: {error.strerror}") from None
 
 
-def drop() -> None:
+def remove_drop_in() -> None:
     """Remove the drop-in with the transferred settings."""
     with suppress(OSError):  # The file is missing, or the directory contains other files.
         CARRIED.unlink()
         CARRIED.parent.rmdir()
 
 
-def leave_units(to_pacemaker: Document | None = None) -> None:
+def release_resource_units(to_pacemaker: Document | None = None) -> None:
     """Remove Pacekeeper's drop-ins from resource units, or convert them for the systemd resources in `to_pacemaker`.
 
     A unit that remained ordered before a manager that does not know it could not be stopped during that manager's
@@ -134,7 +134,7 @@ def leave_units(to_pacemaker: Document | None = None) -> None:
     theirs = set(_units_of(to_pacemaker, as_units=True)) if to_pacemaker is not None else set()
     try:
         for unit in drop_in.units():
-            drop_in.note(unit, ())
+            drop_in.record_units(unit, ())
             if unit in theirs and drop_in.is_there(unit):
                 drop_in.provide(unit, before=_PACEMAKER)
             else:
@@ -143,7 +143,7 @@ def leave_units(to_pacemaker: Document | None = None) -> None:
         raise Failure(exit_codes.IO_ERROR, f"cannot change {error.filename}: {error.strerror}") from None
 
 
-def _in_drop_ins(starters: Starters, unit: str) -> Iterator[tuple[Path, str, str]]:
+def _in_drop_ins(starters: UnitDependencies, unit: str) -> Iterator[tuple[Path, str, str]]:
     for path in starters.drop_ins(unit):
         if path.name != _OF_INSTALLATION and not read_text(path).startswith(_OURS):
             yield from ((path, key, value) for key, value in settings_in(path))
@@ -157,7 +157,7 @@ def _variables(line: str) -> list[str]:
     return _ASSIGNMENT.findall(value) if key == "Environment" else []
 
 
-def _holds_for_us(key: str, value: str) -> bool:
+def _is_transferable(key: str, value: str) -> bool:
     """Return whether a setting can be transferred.
 
     An ExecStartPre that queries the old cluster would block the start.
@@ -176,11 +176,11 @@ def _dependencies(key: str, names: Iterable[str], resources: Sequence[str]) -> l
 
 def _units_of(cib: Document, *, as_units: bool = False) -> list[str]:
     """Return the systemd units that correspond to resources. With `as_units`, omit resources that use init scripts."""
-    starters, scripts = Starters(units()), LsbClass({}, {})
+    starters, scripts = UnitDependencies(units()), LsbClass({}, {})
     found = []
     for agent in cib.root.iter("primitive", "template"):
         standard, kind = agent.get("class"), agent.get("type", "")
         is_unit = standard == "systemd" or (standard == "service" and not scripts.has(kind))
         if is_unit or (not as_units and standard in ("service", "lsb", "heartbeat")):
-            found += [unit_name(kind), starters.own_name(kind)]
+            found += [unit_name(kind), starters.canonical_name(kind)]
     return found

@@ -20,7 +20,7 @@ from cib.operations import apply_requests
 from cib.requests import Request
 from cib.schema import validate
 from cib.settings import set_property
-from heartbeat.addresses import is_ipv6, is_link_local, parsed, plain
+from heartbeat.addresses import canonical_address, is_ipv6, is_link_local, parsed
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
@@ -28,7 +28,7 @@ from heartbeat.config.links import Link, Mcast, Ucast
 from host.backups import needs, ring
 from host.backups.archive import Backup, BackupOrigin, SavedFile
 from host.backups.ring import Ring
-from host.joining.links import translated
+from host.joining.links import with_interface_names
 from host.joining.messages import Finding, Interface, Machine
 from host.joining.node_files import AUTHKEYS, HA_CF
 from ipc import exit_codes
@@ -40,7 +40,7 @@ _OF_ONE_NODE = ("console.pem",)
 """The configuration files that are valid only on the node that made the backup."""
 
 
-class Fitted(Struct, frozen=True):
+class RestorePlan(Struct, frozen=True):
     """The files of a backup as adapted to one machine, and any problems that prevent the restore."""
 
     files: tuple[SavedFile, ...]
@@ -52,7 +52,7 @@ class Fitted(Struct, frozen=True):
     """The Corosync configuration, if the cluster uses Corosync."""
 
 
-def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str) -> Fitted:
+def plan_restore(backup: Backup, here: Machine, moved: Mapping[str, str], source: str) -> RestorePlan:
     """Adapt a backup to this machine. `moved` maps old node addresses to new ones. Raises Failure if it is unusable."""
     document = _document(backup.cib, f"{source}: cib.xml")
     texts = {file.name: file.content for file in backup.files if file.place == "config"}
@@ -61,7 +61,7 @@ def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str)
     corosync = (
         ring.read(conf.content if conf else b"", f"{source}: {ring.CONF}") if saved.engine == "corosync" else None
     )
-    _refuse_strays(backup, document, corosync, source)
+    _reject_unexpected_files(backup, document, corosync, source)
     nodes = voters(document) or saved.nodes
     if here.name not in nodes:
         text = f"the host name {here.name} does not match any node in {source} ({', '.join(nodes)})"
@@ -76,12 +76,14 @@ def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str)
         for file in backup.files
         if file.name not in _OF_ONE_NODE or here.name == backup.origin.node
     ]
-    files.append(SavedFile("state", "cib/cib.xml", _at_rest(document), 0o600))
+    files.append(SavedFile("state", "cib/cib.xml", _in_maintenance(document), 0o600))
     if conf is not None and corosync is not None:
         content = ring.with_moved(conf.content, moved)
         files[files.index(conf)], corosync = replace(conf, content=content), ring.read(content)
-        return Fitted(tuple(files), config, keys.keys, nodes, tuple(ring.about_addresses(corosync, here)), corosync)
-    return Fitted(tuple(files), config, keys.keys, nodes, tuple(_about_addresses(config, here, len(nodes))))
+        return RestorePlan(
+            tuple(files), config, keys.keys, nodes, tuple(ring.about_addresses(corosync, here)), corosync
+        )
+    return RestorePlan(tuple(files), config, keys.keys, nodes, tuple(_about_addresses(config, here, len(nodes))))
 
 
 def _document(cib: bytes, source: str) -> Document:
@@ -95,7 +97,7 @@ def _document(cib: bytes, source: str) -> Document:
     return document
 
 
-def _at_rest(document: Document) -> bytes:
+def _in_maintenance(document: Document) -> bytes:
     """Return the CIB with maintenance mode enabled unconditionally. admin_epoch is incremented, so that this CIB takes
     precedence when nodes start together.
     """
@@ -105,11 +107,11 @@ def _at_rest(document: Document) -> bytes:
     return document.to_disk_bytes()
 
 
-def _refuse_strays(backup: Backup, document: Document, corosync: Ring | None, source: str) -> None:
+def _reject_unexpected_files(backup: Backup, document: Document, corosync: Ring | None, source: str) -> None:
     files, directories = {*needs.programs(document), *needs.SETTINGS}, needs.directories(document)
-    callers = {str(path.relative_to("/")) for path in needs.callers(document)}
+    callers = {str(path.relative_to("/")) for path in needs.files_with_references(document)}
     saved = (file for file in backup.files if file.place == "machine" and file.name in callers)
-    files.update(needs.named_in(file.content.decode(errors="replace") for file in saved))
+    files.update(needs.referenced_paths(file.content.decode(errors="replace") for file in saved))
     if corosync is not None:
         files, directories = {*files, *corosync.files}, [*directories, *ring.DIRECTORIES]
     for file in backup.files:
@@ -146,7 +148,7 @@ def _ha_cf(data: bytes, saved: HaConfig, origin: BackupOrigin, here: Machine, mo
     except CannotChange as error:
         raise Failure(exit_codes.USAGE, f"the saved {HA_CF}: {error}") from None
     devices = {each.device: _device(each, moved.get(each.address, each.address), here) for each in used}
-    return translated(text, devices).encode(errors="surrogateescape")
+    return with_interface_names(text, devices).encode(errors="surrogateescape")
 
 
 def _is_named(interface: Interface, config: HaConfig) -> bool:
@@ -154,14 +156,14 @@ def _is_named(interface: Interface, config: HaConfig) -> bool:
     lines = [link for link in config.links if isinstance(link, Ucast) and link.device == interface.device]
     if is_link_local(interface.address):
         return any(is_link_local(line.address) for line in lines)
-    return any(line.may_be_with(interface.address) for line in lines)
+    return any(line.matches_family(interface.address) for line in lines)
 
 
 def _device(saved: Interface, address: str, here: Machine) -> str:
     """Return the local interface that is in a saved interface's network, or the saved name if there is none."""
     near = [each.device for each in here.interfaces if parsed(address) in each.network]
     if is_link_local(address):  # Every interface is in the link-local network.
-        near = [each.device for each in here.interfaces if each.address == plain(address)]
+        near = [each.device for each in here.interfaces if each.address == canonical_address(address)]
     return near[0] if near and saved.device not in near else saved.device
 
 
@@ -169,10 +171,10 @@ def _about_addresses(config: HaConfig, here: Machine, nodes: int) -> Iterator[Fi
     """Report each link on which this machine lacks an address that the other nodes would send to."""
     for device in dict.fromkeys(link.device for link in config.links):
         lines = [link for link in config.links if link.device == device]
-        for ipv6 in sorted({_says_ipv6(link) for link in lines}, key=str):
+        for ipv6 in sorted({_link_is_ipv6(link) for link in lines}, key=str):
             own = [each.address for each in here.interfaces if each.device == device]
             own = [address for address in own if ipv6 in (None, is_ipv6(address))]
-            named = [link.address for link in lines if isinstance(link, Ucast) and _says_ipv6(link) == ipv6]
+            named = [link.address for link in lines if isinstance(link, Ucast) and _link_is_ipv6(link) == ipv6]
             if not own:
                 kind = {None: "an", False: "an IPv4", True: "an IPv6"}[ipv6]
                 text = (
@@ -192,7 +194,7 @@ def _about_addresses(config: HaConfig, here: Machine, nodes: int) -> Iterator[Fi
                 )
 
 
-def _says_ipv6(link: Link) -> bool | None:
+def _link_is_ipv6(link: Link) -> bool | None:
     """Return whether a link uses IPv6, or None if it uses a host name that could resolve to either family."""
     if isinstance(link, Ucast):
         return is_ipv6(link.address) if is_address(link.address) else link.only_ipv6 or None

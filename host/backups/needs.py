@@ -35,21 +35,25 @@ _NOT_LASTING = ("run", "var", "tmp", "dev", "proc", "sys")
 
 def programs(document: Document) -> list[PurePosixPath]:
     """Return the possible paths of agents, units, alert scripts and fencing credentials. Some may not exist."""
-    found = [path for resource in resources(document) for path in _of_resource(resource)]
-    found += [*_alerts(document), *callers(document), *named_in(_values(document, "track", "script"))]
+    found = [path for resource in resources(document) for path in _resource_files(resource)]
+    found += [
+        *_alerts(document),
+        *files_with_references(document),
+        *referenced_paths(_values(document, "track", "script")),
+    ]
     for alert in (path for path in _alerts(document) if path.parent == _KEEPALIVED):
         found += [PurePosixPath("/etc/sudoers.d", alert.name.replace(".", "_")), PurePosixPath("/usr/bin/sudo")]
     found += [PurePosixPath("/usr/sbin/keepalived")] * bool(_values(document, "ipvs", "config"))
     return _plain(found)
 
 
-def callers(document: Document) -> list[PurePosixPath]:
+def files_with_references(document: Document) -> list[PurePosixPath]:
     """Return the IPVS configurations and notify wrappers, which may refer to further scripts and certificates."""
     found = [PurePosixPath(path) for path in _values(document, "ipvs", "config")]
     return _plain([*found, *(path for path in _alerts(document) if path.parent == _KEEPALIVED)])
 
 
-def named_in(texts: Iterable[str]) -> list[PurePosixPath]:
+def referenced_paths(texts: Iterable[str]) -> list[PurePosixPath]:
     """Return the absolute paths that the texts mention, except those in directories for runtime data. keepalived.conf
     is always excluded.
 
@@ -81,7 +85,7 @@ def directories(document: Document) -> list[PurePosixPath]:
     return _plain(found)
 
 
-def _of_resource(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
+def _resource_files(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
     if resource.standard == "ocf":
         yield PurePosixPath(f"{DEFAULT_OCF_ROOT}/resource.d/{resource.provider}/{resource.type}")
     elif resource.standard == "stonith":

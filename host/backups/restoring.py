@@ -9,17 +9,17 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from heartbeat.by_systemd import SYSTEMD
-from heartbeat.config.engine import keep_engine, kept_engine
+from heartbeat.config.engine import record_engine, recorded_engine
 from heartbeat.messages import Engine
 from host.backups.archive import BackupOrigin, SavedFile
 from host.corosync import processes
 from host.joining import service
-from host.joining.joining_node import leave_no_trace
+from host.joining.joining_node import roll_back_join
 from host.joining.messages import File, Finding
 from host.joining.node_files import JoinFiles, belongs_to_one_cluster
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 
 def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
@@ -45,29 +45,29 @@ def restore(
     tops = {"config": directories.config, "state": directories.state, "machine": root}
     of_cluster = []
     with ExitStack() as undo:
-        undo.callback(_tell_systemd)
+        undo.callback(_reload_systemd)
         for file in files:
             if file.place != "machine" and belongs_to_one_cluster(file.place, file.name):
                 of_cluster.append(File(file.place, file.name, file.content, file.mode))
             elif aside := _put(file, tops[file.place] / file.name, undo):
                 tell(f"replaced {tops[file.place] / file.name}; the previous file is saved as {aside}")
-        undo.callback(leave_no_trace, entrance)
+        undo.callback(roll_back_join, entrance)
         entrance.put(of_cluster)
-        if kept_engine(directories.state) != engine:
-            keep_engine(directories.state, engine)
+        if recorded_engine(directories.state) != engine:
+            record_engine(directories.state, engine)
         if origin.has_sbd:
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
             if not link.is_symlink():
                 undo.callback(link.unlink, missing_ok=True)
             service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
-        _tell_systemd()
+        _reload_systemd()
         if engine == "corosync":
             processes.stop()  # The package may have started Corosync with its default configuration.
             undo.callback(processes.stop)
             undo.callback(service.stop)
         service.start()
         if engine == "corosync":
-            processes.follow_device()
+            processes.sync_qdevice()
         undo.pop_all()
 
 
@@ -83,13 +83,13 @@ def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
         if not directory.exists():
             make_directory(directory, 0o700 if directory.name == ".ssh" else 0o755)
             undo.callback(directory.rmdir)
-    write_whole(path, file.content, file.mode)
+    write_atomically(path, file.content, file.mode)
     undo.callback(path.unlink)
     with suppress(LookupError):  # If the account does not exist, root owns the file.
         shutil.chown(path, file.user, file.group)
     return aside
 
 
-def _tell_systemd() -> None:
+def _reload_systemd() -> None:
     if SYSTEMD.is_dir():
         service.run_program(["systemctl", "daemon-reload"])

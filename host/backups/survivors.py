@@ -27,7 +27,7 @@ _BEATS = 3
 _CONNECT_S = 3.0
 
 
-def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
+def listen_for_heartbeats(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
     """Listen passively for a few keepalive intervals, and return each node's latest heartbeat. Raises Failure."""
     opener, found = DatagramOpener(keys), dict[str, Heartbeat]()
     with ExitStack() as stack:
@@ -47,13 +47,13 @@ def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
     return found
 
 
-def on_ring(config: HaConfig, others: Mapping[str, Iterable[str]]) -> dict[str, bool]:
+def running_corosync_nodes(config: HaConfig, others: Mapping[str, Iterable[str]]) -> dict[str, bool]:
     """Map each running peer to whether the running peers are a majority of all peers."""
-    running = [name for name, addresses in others.items() if answering(config, addresses)]
+    running = [name for name, addresses in others.items() if reachable_addresses(config, addresses)]
     return dict.fromkeys(running, 2 * len(running) > len(others))
 
 
-def answering(config: HaConfig, addresses: Iterable[str]) -> list[str]:
+def reachable_addresses(config: HaConfig, addresses: Iterable[str]) -> list[str]:
     """Return the addresses that accept connections on the cluster's TCP port.
 
     This also finds nodes that send no heartbeats to this machine's address.

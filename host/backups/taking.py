@@ -23,14 +23,14 @@ from host.backups import needs, ring
 from host.backups.archive import BYTES_MAX, Backup, BackupOrigin, Place, SavedFile, from_bytes, to_bytes
 from host.joining.machine import interfaces
 from host.joining.messages import Finding, Interface
-from host.joining.node_files import AUTHKEYS, HA_CF, PUT_AWAY, belongs_to_one_cluster
+from host.joining.node_files import AUTHKEYS, BACKUP_PREFIX, HA_CF, belongs_to_one_cluster
 from host.placing.system_files import CONSOLE
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.secret_files import MARK
 from ipc.version import VERSION
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 from manage.tickets import tickets
 from stonith import sbd
 
@@ -48,7 +48,7 @@ def stored_document(directories: NodeDirectories) -> Document:
         return Store.open(copy, validate).document
 
 
-def take(document: Document, directories: NodeDirectories, root: Path = Path("/")) -> Backup:
+def create_backup(document: Document, directories: NodeDirectories, root: Path = Path("/")) -> Backup:
     """Return a backup of a CIB and this node's files. Raises Failure and OSError."""
     here = os.uname().nodename
     ha_cf = read_ha_cf(directories.config / HA_CF, here).config
@@ -59,12 +59,14 @@ def take(document: Document, directories: NodeDirectories, root: Path = Path("/"
         )
         raise Failure(exit_codes.CONFIG, text)
     has_sbd = any((root / _UNITS).glob("heartbeat.service.requires/sbd.service"))
-    of_ring = _of_ring(root) if ha_cf.engine == "corosync" else []
+    of_ring = _corosync_paths(root) if ha_cf.engine == "corosync" else []
     # The usual setup under Pacemaker.
     if of_ring and any((root / _UNITS).glob("corosync.service.requires/sbd.service")):
         has_sbd = bool(sbd.disks_of(sbd.read_settings(_text(root / sbd.SETTINGS.lstrip("/")))))
     config = [path for path in _below(directories.config) if not _is_left_over(path.relative_to(directories.config))]
-    called = needs.named_in(_text(root / name.relative_to("/")) for name in needs.callers(document))
+    called = needs.referenced_paths(
+        _text(root / name.relative_to("/")) for name in needs.files_with_references(document)
+    )
     programs = [path for name in (*needs.programs(document), *called) if _is_file(path := root / name.relative_to("/"))]
     beside = [path for name in needs.directories(document) for path in _below(root / name.relative_to("/"))]
     beside = [path for path in beside if PurePosixPath("/", path.relative_to(root)) not in needs.PLACED]
@@ -94,7 +96,7 @@ def take(document: Document, directories: NodeDirectories, root: Path = Path("/"
     return Backup(origin, document.to_disk_bytes(), files)
 
 
-def _of_ring(root: Path) -> list[Path]:
+def _corosync_paths(root: Path) -> list[Path]:
     """Return the existing Corosync files to save. Raises Failure and OSError."""
     corosync = ring.read((root / ring.CONF.relative_to("/")).read_bytes())
     named = [root / name.relative_to("/") for name in corosync.files]
@@ -106,7 +108,7 @@ def _text(path: Path) -> str:
     return path.read_text("utf-8", "replace") if path.is_file() else ""
 
 
-def lacking(document: Document, backup: Backup) -> Iterator[Finding]:
+def missing_secrets(document: Document, backup: Backup) -> Iterator[Finding]:
     """Report the secret parameters that are missing from a backup because this node does not have them."""
     saved = {file.name for file in backup.files if file.place == "state"}
     for resource in resources(document):
@@ -137,7 +139,7 @@ def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
         # The new file inherits the owner and mode of the old one.
         os.chown(path, os.geteuid(), os.getegid(), follow_symlinks=False)
         path.chmod(0o600)
-    write_whole(path, data, 0o600)
+    write_atomically(path, data, 0o600)
 
 
 def read(path: Path) -> Backup:
@@ -159,7 +161,7 @@ def _is_file(path: Path) -> bool:
 
 
 def _is_left_over(name: Path) -> bool:
-    return name.parts[0].startswith(PUT_AWAY) or name.name.endswith("~")
+    return name.parts[0].startswith(BACKUP_PREFIX) or name.name.endswith("~")
 
 
 def _saved(place: Place, top: Path, paths: Iterable[Path]) -> Iterator[SavedFile]:
@@ -178,16 +180,16 @@ def _packages(paths: list[Path]) -> dict[Path, str]:
     # If /lib is a link to /usr/lib, a package may list its file under either path.
     names = {str(path.parent.resolve() / path.name): path for path in paths} | {str(path): path for path in paths}
     if names and shutil.which("dpkg-query"):
-        lines = (line.partition(": ") for line in _answer(["dpkg-query", "--search", "--", *names]))
+        lines = (line.partition(": ") for line in _output_lines(["dpkg-query", "--search", "--", *names]))
         return {names[name]: owner for owner, _, name in lines if name in names and not owner.startswith("diversion")}
     if names and shutil.which("rpm"):
         asked = ["rpm", "--query", "--queryformat", "[%{=NAME}: %{FILENAMES}\n]", "--file", *names]
-        lines = (line.partition(": ") for line in _answer(asked))
+        lines = (line.partition(": ") for line in _output_lines(asked))
         return {names[name]: owner for owner, _, name in lines if name in names}
     return {}
 
 
-def _answer(command: list[str]) -> list[str]:
+def _output_lines(command: list[str]) -> list[str]:
     """Return the output lines of a package query. Ignore its exit status, which is non-zero for any unowned file."""
     try:
         done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_ASK_S, check=False)

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from heartbeat.config.corosync_conf import BadConf, Section, encoded, parse
-from heartbeat.config.engine import kept_engine
+from heartbeat.config.engine import recorded_engine
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import ring_files
 from ipc import exit_codes
@@ -30,7 +30,7 @@ def is_engine() -> bool:
     if (config := read_ha_cf(path, os.uname().nodename).config) is not None:
         return config.engine == "corosync"
     with suppress(OSError, ValueError):
-        return path.exists() and kept_engine(directories.state) == "corosync"
+        return path.exists() and recorded_engine(directories.state) == "corosync"
     return False
 
 
@@ -54,7 +54,7 @@ def read_text() -> str:
 
 def read_root() -> Section:
     """Parse corosync.conf and return its root section. Raises Failure."""
-    with about_conf():
+    with conf_errors_as_failure():
         return parse(read_text())
 
 
@@ -67,7 +67,7 @@ def write_text(text: str) -> None:
 
 
 @contextmanager
-def about_conf() -> Iterator[None]:
+def conf_errors_as_failure() -> Iterator[None]:
     """Convert a BadConf error into a Failure that names corosync.conf."""
     try:
         yield

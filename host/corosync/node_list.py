@@ -98,7 +98,7 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int
     values |= {f"ring{link}_addr": address for link, address in sorted(addresses.items())}
     if not root.below("nodelist"):
         text = with_section(text, root, "nodelist", {})
-    return _counted(text, with_section(text, parse(text).below("nodelist")[-1], "node", values), +1)
+    return _adjust_to_node_count(text, with_section(text, parse(text).below("nodelist")[-1], "node", values), +1)
 
 
 def without_node(text: str, name: str) -> str:
@@ -106,7 +106,7 @@ def without_node(text: str, name: str) -> str:
     root = parse(text)
     for node, section in zip(listed(root), root.below("nodelist.node"), strict=True):
         if node.name == name:
-            return _counted(text, without_section(text, section), -node.votes)
+            return _adjust_to_node_count(text, without_section(text, section), -node.votes)
     return text
 
 
@@ -116,7 +116,7 @@ def hiding_node(text: str, name: str) -> str:
     return without_section(text, root.below("nodelist.node")[[node.name for node in listed(root)].index(name)])
 
 
-def _counted(before: str, text: str, more: int) -> str:
+def _adjust_to_node_count(before: str, text: str, more: int) -> str:
     """Update expected_votes, consensus and two_node after the total votes have changed by `more`."""
     root = parse(text)
     if expected := number(root, "quorum.expected_votes", 0):
@@ -161,7 +161,7 @@ def without_link(text: str, link: int) -> str:
     return text
 
 
-def newer(text: str) -> str:
+def with_next_version(text: str) -> str:
     """Increment config_version if it is set, so that a node with an outdated node list cannot join."""
     version = number(parse(text), "totem.config_version", 0)
     return with_value(text, "totem.config_version", str(version + 1)) if version else text
@@ -182,7 +182,7 @@ def is_same(one: str, other: str) -> bool:
     return (parsed(one) or one) == (parsed(other) or other)
 
 
-def encrypting(text: str) -> str:
+def with_encryption(text: str) -> str:
     """Return corosync.conf with encryption enabled. This requires the knet transport."""
     text = with_value(text, "totem.crypto_cipher", "aes256")
     return (

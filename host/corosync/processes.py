@@ -29,28 +29,28 @@ def stop() -> None:
         raise Failure(exit_codes.ERROR, str(error)) from None
 
 
-def retire() -> None:
+def disable_units() -> None:
     """Disable the Corosync units after this machine has left its cluster."""
     for unit in filter(by_systemd.has_unit, (service.UNIT, _DEVICE_UNIT)):
-        by_systemd.order("disable", unit)
+        by_systemd.run_systemctl("disable", unit)
 
 
-def follow_device() -> None:
+def sync_qdevice() -> None:
     """Start and enable corosync-qdevice if corosync.conf has a quorum device, else stop it. Raises Failure."""
     is_wanted = bool(here.read_root().below("quorum.device"))
     if not by_systemd.has_unit(_DEVICE_UNIT):
-        _follow_by_hand(is_wanted=is_wanted)
+        _sync_qdevice_without_systemd(is_wanted=is_wanted)
         return
     orders: list[tuple[str, ...]] = [("start", _DEVICE_UNIT)] if is_wanted else []
     if is_wanted != _WANTED.is_symlink():
         first = ("add-wants", service.UNIT, _DEVICE_UNIT) if is_wanted else ("disable", "--now", _DEVICE_UNIT)
         orders.insert(0, first)
     for order in orders:
-        if reason := by_systemd.order(*order):
+        if reason := by_systemd.run_systemctl(*order):
             raise Failure(exit_codes.ERROR, f"'systemctl {' '.join(order)}' failed: {reason}")
 
 
-def _follow_by_hand(*, is_wanted: bool) -> None:
+def _sync_qdevice_without_systemd(*, is_wanted: bool) -> None:
     process = 0
     with suppress(OSError, ValueError):
         number = int((_DEVICE_RUN / f"{DEVICE}.pid").read_text(encoding="ascii"))

@@ -18,7 +18,7 @@ from heartbeat.config.corosync_conf import parse, with_value, without_section
 from heartbeat.corosync.ring_files import DIRECTORY
 from host.corosync import here, node_list
 from ipc import exit_codes
-from manage.actions.other_nodes import is_here, put_file, run_on, why
+from manage.actions.other_nodes import command_error_text, is_local_node, put_file, run_on
 from manage.ground.failure import Failure
 
 DATABASE = DIRECTORY / "qdevice/net/nssdb"
@@ -27,18 +27,18 @@ PORT_DEFAULT = 5403
 _IMPORTED = "qdevice-net-node.p12"
 """A file that exists once the signed certificate has been imported."""
 _CERTUTIL = "corosync-qdevice-net-certutil"
-_THERE = "/etc/corosync/qnetd/nssdb"
+_QNETD_DATABASE = "/etc/corosync/qnetd/nssdb"
 _AUTHORITY = f"""\
 set -e
 command -v corosync-qnetd-certutil >/dev/null || {{ echo 'the package corosync-qnetd is not installed' >&2; exit 1; }}
-[ -e {_THERE}/qnetd-cacert.crt ] || corosync-qnetd-certutil -i >/dev/null
-cat {_THERE}/qnetd-cacert.crt
+[ -e {_QNETD_DATABASE}/qnetd-cacert.crt ] || corosync-qnetd-certutil -i >/dev/null
+cat {_QNETD_DATABASE}/qnetd-cacert.crt
 """
 _SIGNING = f"""\
 set -e
 request=$(mktemp); trap 'rm -f "$request"' EXIT; cat >"$request"
 corosync-qnetd-certutil -s -c "$request" -n "$1" >/dev/null
-base64 "{_THERE}/cluster-$1.crt"
+base64 "{_QNETD_DATABASE}/cluster-$1.crt"
 """
 _STEP_S, _CONNECT_S = 120.0, 5.0
 
@@ -91,31 +91,32 @@ def has_certificate() -> bool:
 
 def fetch_certificate(host: str, cluster: str) -> None:
     """Obtain a signed client certificate from the qnetd host, using ssh as root. Raises Failure."""
-    authority = _there(host, _AUTHORITY)
+    authority = _run_on_qnetd_host(host, _AUTHORITY)
     shutil.rmtree(DATABASE, ignore_errors=True)  # Clean up after an interrupted attempt.
     with tempfile.TemporaryDirectory() as directory:
         given = Path(directory, "given.crt")
         given.write_text(authority, encoding="ascii")
         _certutil("-i", "-c", str(given))
         _certutil("-r", "-n", cluster)
-        signed = _there(host, _SIGNING, cluster, given=(DATABASE / "qdevice-net-node.crq").read_bytes())
+        signed = _run_on_qnetd_host(host, _SIGNING, cluster, given=(DATABASE / "qdevice-net-node.crq").read_bytes())
         given.write_bytes(base64.b64decode(signed))
         _certutil("-M", "-c", str(given))
 
 
 def share_certificate(members: Sequence[str]) -> None:
     """Copy this node's certificate database to the other members. Raises Failure."""
-    others = [node for node in members if not is_here(node)]
+    others = [node for node in members if not is_local_node(node)]
     for path in sorted(DATABASE.iterdir()):
         for ran in put_file(others, str(path), path.read_bytes(), 0o600, _STEP_S):
             if ran.code:
-                raise Failure(exit_codes.ERROR, f"cannot copy {path} to {ran.node}: {why(ran)}")
+                raise Failure(exit_codes.ERROR, f"cannot copy {path} to {ran.node}: {command_error_text(ran)}")
 
 
-def _there(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
+def _run_on_qnetd_host(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
     (ran,) = run_on([host], ["sh", "-c", script, "sh", *arguments], _STEP_S, given, by_ssh=True)
     if ran.code:
-        text = f"{host} {'failed to sign the certificate' if ran.reached else 'is not reachable over ssh'}: {why(ran)}"
+        text = (f"{host} {'failed to sign the certificate' if ran.reached else 'is not reachable over ssh'}: "
+f"{command_error_text(ran)}")
         raise Failure(
             exit_codes.ERROR, text, ("  To set up the certificate manually, see 'crm help manual corosync'.",)
         )

@@ -14,8 +14,8 @@ from functools import reduce
 from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import FilesChanged
-from heartbeat.config.corosync_conf import Section, encoded, mark_of, parse, with_value
-from heartbeat.crypto.key_box import close_box
+from heartbeat.config.corosync_conf import Section, config_digest, encoded, parse, with_value
+from heartbeat.crypto.key_box import wrap_key
 from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
 from host.corosync import here, node_list
 from host.corosync.change_risks import Risk, RunningCluster, file_risks, reload_risks
@@ -26,7 +26,7 @@ from manage.ground.failure import Failure
 ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
 _KNET = ("", "knet")
 _IN_FORCE_S = 30.0
-_LOOK_S = 0.2
+_POLL_S = 0.2
 _FORCIBLE = ("timing", "fencing")
 """The risks that do not stop a service at once, so that an administrator may accept them."""
 _EXIT_CODES = {"startup": exit_codes.CONFIG, "quorum": exit_codes.QUORUM, "timing": exit_codes.ERROR}
@@ -53,7 +53,7 @@ class Rollout:
     def __init__(self, client: Client, *, force: bool = False) -> None:
         """Query the members. With `force`, accept a short token timeout and the loss of watchdog fencing."""
         self._client, self._force = client, force
-        self._seen = self._order(None, trial=True)
+        self._seen = self._request(None, trial=True)
         self.rings = rings_of(self._seen)
         self.text = here.read_text()
         self.root = self._parsed(self.text)
@@ -61,13 +61,13 @@ class Rollout:
     @property
     def off(self) -> list[str]:
         """The configured nodes that are offline and will not receive the change."""
-        with here.about_conf():
+        with here.conf_errors_as_failure():
             return [node.name for node in node_list.listed(self.root) if node.name not in self.rings]
 
     @property
-    def unlike(self) -> list[str]:
+    def with_different_conf(self) -> list[str]:
         """The members whose corosync.conf differs from the local one."""
-        return [node for node, ring in self.rings.items() if ring.conf != mark_of(self.root)]
+        return [node for node, ring in self.rings.items() if ring.conf != config_digest(self.root)]
 
     @property
     def with_fixed_watchdog(self) -> list[str]:
@@ -82,16 +82,16 @@ class Rollout:
             raise Failure(error.rc, error.text, error.details) from None
         rings = {node: ring for node, ring in self.rings.items() if node != leaving}
         cluster = RunningCluster(rings, dict(node_ids), relied_on(document, self._seen.members))
-        with here.about_conf():
+        with here.conf_errors_as_failure():
             return list(reload_risks(root, cluster))
 
     def change(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
         """Apply `edit` to corosync.conf, distribute the result and reload Corosync."""
-        with here.about_conf():
+        with here.conf_errors_as_failure():
             text = edit(self.text)
         self._refuse_risks(text)
         if text != self.text or any(ring.not_in_force for ring in self.rings.values()):
-            self._refuse_strangers()
+            self._reject_corosync_only_nodes()
             self._put(text, trial=trial)
             if not trial:
                 self._reload()
@@ -102,18 +102,18 @@ class Rollout:
         A running Corosync cannot change an address, so the node is briefly removed from the list if it is offline.
         Otherwise the links are briefly removed, provided that another link works.
         """
-        with here.about_conf():
+        with here.conf_errors_as_failure():
             before = text = self.text
             for link, address in addresses.items():
                 text = node_list.with_address(text, name, link, address)
-            text = node_list.newer(text)
+            text = node_list.with_next_version(text)
             if name in self.off:
                 between = node_list.hiding_node(before, name)
             else:
                 between = reduce(node_list.without_link, addresses, before)
                 self._refuse_last_link(name, addresses)
         self._refuse_risks(text)
-        self._refuse_strangers()
+        self._reject_corosync_only_nodes()
         self._put(text, trial=True)
         if trial:
             return
@@ -142,16 +142,16 @@ class Rollout:
 
     def remove(self, name: str, *, trial: bool = False) -> None:
         """Remove a node from the node list. The change takes effect when Corosync has stopped on that node."""
-        with here.about_conf():
+        with here.conf_errors_as_failure():
             gone = next((node for node in node_list.listed(self.root) if node.name == name), None)
             if gone is None:
                 return
-            text = node_list.newer(node_list.without_node(self.text, name))
+            text = node_list.with_next_version(node_list.without_node(self.text, name))
         for ring in self.rings.values():
             if name in ring.ring and ring.votes - gone.votes < ring.needed <= ring.votes:
                 raise self._without_quorum(f"when {name} has stopped")
         self._refuse_risks(text, leaving=name)
-        self._refuse_strangers(but=name)
+        self._reject_corosync_only_nodes(but=name)
         self._put(text, leaving=gone.id, trial=trial)
 
     def rotate_key(self) -> None:
@@ -165,17 +165,17 @@ class Rollout:
         if self.root.all("totem.key"):
             text = "cannot rotate a key that is stored in corosync.conf. Remove totem.key, and"
             raise Failure(exit_codes.CONFIG, f"{text} install the same key file from corosync-keygen on all nodes")
-        self._refuse_strangers()
+        self._reject_corosync_only_nodes()
         self._refuse_risks(self.text)
         text, is_encrypted = self.text, all(ring.is_encrypted for ring in self.rings.values())
         if not is_encrypted and self.root.get("totem.transport") in _KNET:
-            with here.about_conf():
-                text = node_list.encrypting(text)
-        with here.about_conf():
+            with here.conf_errors_as_failure():
+                text = node_list.with_encryption(text)
+        with here.conf_errors_as_failure():
             meanwhile = with_value(text, "totem.miss_count_const", "1")
         key = os.urandom(node_list.KEY_BYTES)
         locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
-        self._put(meanwhile, boxes=tuple(KeyBox(node, close_box(key, lock)) for node, lock in locks.items()))
+        self._put(meanwhile, boxes=tuple(KeyBox(node, wrap_key(key, lock)) for node, lock in locks.items()))
         self._reload()
         self._put(text)
         self._reload()
@@ -199,7 +199,7 @@ class Rollout:
                 ),
             )
 
-    def _refuse_strangers(self, but: str = "") -> None:
+    def _reject_corosync_only_nodes(self, but: str = "") -> None:
         """Raise Failure if a node runs Corosync without Pacekeeper.
 
         It would reload its old files and leave the ring.
@@ -213,7 +213,7 @@ class Rollout:
 
     def _refuse_risks(self, text: str, leaving: str = "") -> None:
         """Refuse the risks of a reload, and the defects that this change adds to the file."""
-        with here.about_conf():
+        with here.conf_errors_as_failure():
             root, known = parse(text), set(file_risks(self.root))
             risks = [risk for risk in file_risks(root) if risk not in known]
         risks += self.risks(root, leaving)
@@ -231,16 +231,16 @@ class Rollout:
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
-        if not (boxes or self.unlike):  # A member with a different file reports that itself.
+        if not (boxes or self.with_different_conf):  # A member with a different file reports that itself.
             self.refuse_other_encryption()
-        answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
+        answer = self._request(PutRingFiles(encoded(text), config_digest(self.root), boxes, leaving), trial=trial)
         if answer.problems:
             way = "Corosync was not reloaded. Fix the following problems and repeat the command"
             raise Failure(exit_codes.ERROR, f"some members rejected the change. {way}", answer.problems)
         if not trial:
             self.text, self.root = text, self._parsed(text)
 
-    def wait_until_in_force(self) -> None:
+    def wait_until_applied(self) -> None:
         """Wait until all members use the new node list. Call this after `remove`, once the removed node has stopped."""
         self._wait(self.rings)
 
@@ -257,7 +257,7 @@ class Rollout:
         waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
         until = time.monotonic() + _IN_FORCE_S
         while True:
-            self.rings = rings_of(self._order(None, trial=True))
+            self.rings = rings_of(self._request(None, trial=True))
             late = {node: sorted(set(ring.not_in_force) - waited) for node, ring in self.rings.items()}
             if not any(late.values()):
                 return
@@ -268,9 +268,9 @@ class Rollout:
                     "log' for details"
                 )
                 raise Failure(exit_codes.TIMEOUT, text, said)
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
 
-    def _order(self, change: FileChange | None, *, trial: bool) -> FilesChanged:
+    def _request(self, change: FileChange | None, *, trial: bool) -> FilesChanged:
         try:
             return self._client.change_files(change, trial=trial)
         except ClientError as error:
@@ -278,5 +278,5 @@ class Rollout:
 
     @staticmethod
     def _parsed(text: str) -> Section:
-        with here.about_conf():
+        with here.conf_errors_as_failure():
             return parse(text)

@@ -11,7 +11,7 @@ from host.health.database_replication import about_replication
 from manage.actions.move_constraints import MoveConstraint
 from manage.configuration.monitors_check import check_monitors, unmonitored
 from manage.ground.remedy import advise
-from manage.simulation.standstill import Standstill
+from manage.simulation.standstill import InactiveReason
 from manage.status.background_checks import not_run
 from manage.status.finding import REMEMBERED_S, RISK, Finding
 from manage.status.health import findings
@@ -25,7 +25,7 @@ def all_findings(
     status: ClusterStatus,
     reports: list[Report],
     leftovers: list[MoveConstraint],
-    why: Mapping[str, Standstill],
+    why: Mapping[str, InactiveReason],
     live: Sequence[Finding],
 ) -> list[Finding]:
     """Return all findings, the most severe first. See `manage.status.health.findings` for the arguments."""

@@ -13,14 +13,14 @@ from host.health.live_checks import NotPrivileged, run_live_checks
 from manage.actions.editing import read_copy
 from manage.actions.move_constraints import leftovers
 from manage.backend import Backend
-from manage.configuration.plan import standstills_of
+from manage.configuration.plan import inactive_reasons_of
 from manage.configuration.verify import verify_cib
 from manage.status.background_checks import expire_report, read_report
 from manage.status.finding import Finding
-from manage.status.live_parts import live_parts
+from manage.status.live_parts import query_controller_status
 from manage.status.model import ClusterStatus
 from manage.status.not_running import names_to_explain
-from manage.status.served import read_served
+from manage.status.served import read_status_with_services
 
 
 def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
@@ -42,9 +42,9 @@ def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
 def read_state(backend: Backend) -> tuple[bytes, ClusterStatus]:
     """Return the CIB and its status. Raises BackendError."""
     data = backend.read()
-    status = read_served(data)
-    if (parts := live_parts(backend)) is not None:
-        parts.complete(status)
+    status = read_status_with_services(data)
+    if (parts := query_controller_status(backend)) is not None:
+        parts.merge_into(status)
     return data, status
 
 
@@ -53,6 +53,6 @@ def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[
     if backend.live:
         with suppress(ClientError):
             live = [*live, *about_divergences(backend.client().divergences(), int(time.time()))]
-    why = standstills_of(data, names_to_explain(status)) if status.is_known else {}
+    why = inactive_reasons_of(data, names_to_explain(status)) if status.is_known else {}
     document = Document.from_bytes(data, "the CIB")
     return all_findings(document, status, verify_cib(data), leftovers(read_copy(backend)), why, live)

@@ -12,7 +12,7 @@ from manage.actions.asking_devices import FencingTest
 from manage.ground.remedy import advise
 from manage.status.finding import RISK, UNSEEN, WELL, Finding
 from manage.status.not_running import listed
-from stonith.coverage import troubles
+from stonith.coverage import device_troubles
 
 _TEST = advise("Test the devices (this does not fence any node)", "crm cluster fence-test")
 _RETEST = advise("Repair or reconfigure the fencing device, then repeat the test", "crm cluster fence-test")
@@ -42,7 +42,7 @@ def _problems(test: FencingTest) -> Iterator[Finding]:
         summary = f"fencing device {device} responds but cannot fence any node"
         cause = "pcmk_host_list or pcmk_host_map must name at least one node"
         yield Finding.of(RISK, "fencing.device-unused", summary, cause, remedy=_RETEST, resources=(device,))
-    for each in troubles(test.answers):
+    for each in device_troubles(test.answers):
         yield Finding.of(
             RISK, "fencing.device-failed", each.sentence, remedy=_RETEST, resources=(each.device,), node=each.target
         )

@@ -14,7 +14,7 @@ from host.health.surroundings import about_surroundings
 from host.joining.machine import addresses_of
 from ipc import exit_codes
 from manage.actions.asking_devices import last_test
-from manage.actions.watchdog_fencing import about_watchdogs
+from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.backend import Backend
 from manage.ground.failure import Failure
 from manage.status.background_checks import NO_DC, not_run
@@ -48,7 +48,7 @@ def _about_machines(backend: Backend) -> list[Finding]:
     except ClientError as error:
         if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
             raise NotPrivileged(error.rc, error.text) from error
-        return [_not_checked("the nodes", error.text), *about_watchdogs(backend.parsed(), ())]
+        return [_not_checked("the nodes", error.text), *check_fencing_watchdogs(backend.parsed(), ())]
     took_ms = round((time.monotonic() - started) * 1000)
     found = [
         replace(finding, level=WRONG if aspect.urgent else RISK)
@@ -61,7 +61,7 @@ def _about_machines(backend: Backend) -> list[Finding]:
     return [
         *refused_nodes(answer.members, answer.off, addresses_of).values(),
         *(found or [Finding.of(WELL, "machines.ok", f"{_MACHINES} are OK on all nodes")]),
-        *about_watchdogs(backend.parsed(), answer.members),
+        *check_fencing_watchdogs(backend.parsed(), answer.members),
     ]
 
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from crmd.messages import NodeFiles
 from heartbeat.addresses import is_ipv6
-from heartbeat.config.alike import OF_STARTS, differences
+from heartbeat.config.alike import STARTUP_ONLY, differences
 from heartbeat.config.key_compatibility import key_conflicts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
 from host.health import ring_alike
@@ -18,7 +18,7 @@ from host.joining.join_checks import CLOCKS_MS_MAX
 from host.restarting.risks import file_risks
 from ipc.distribution import this_family
 from ipc.problems import Severity
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from manage.ground.remedy import Remedy, advise
 from manage.status.finding import REMEMBERED_S, RISK, WRONG, Finding
 
@@ -59,18 +59,20 @@ def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> l
         Aspect(
             "ha.cf and authkeys are valid and have no unapplied changes", tuple(_files(members, in_files, conflicts))
         ),
-        Aspect(_alike(members), tuple(_unlike(members, in_files))),
+        Aspect(_settings_ok_text(members), tuple(_differing_settings(members, in_files))),
         Aspect("all nodes have the same node list and keys", (*node_findings, *_keys(members))),
-        *(_of_corosync(rings, {member.node for member in members}) if rings else ()),
-        Aspect("all nodes can reach each other on every link", (*_links(now), *_narrow(now), *_without_ipv6(now))),
+        *(_corosync_aspects(rings, {member.node for member in members}) if rings else ()),
+        Aspect(
+            "all nodes can reach each other on every link", (*_links(now), *_mtu_black_holes(now), *_without_ipv6(now))
+        ),
         Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
         Aspect("the clocks agree", tuple(_clocks(now, took_ms))),
-        Aspect("no daemon has crashed recently", tuple(_deaths(now))),
+        Aspect("no daemon has crashed recently", tuple(_daemon_restarts(now))),
         Aspect("all nodes have the same version", tuple(_versions(now))),
     ]
 
 
-def _of_corosync(rings: ring_alike.Rings, members: set[str]) -> Iterator[Aspect]:
+def _corosync_aspects(rings: ring_alike.Rings, members: set[str]) -> Iterator[Aspect]:
     yield Aspect(
         "corosync.conf and its key are the same on all nodes and have no unapplied changes",
         tuple(ring_alike.about_files(rings)),
@@ -141,18 +143,18 @@ def _restart(trials: dict[str, FilesTaken], node: str) -> Remedy:
     return advise("Restart the cluster software", "heartbeat restart", on=node, risk=risk)
 
 
-def _alike(members: Sequence[NodeFiles]) -> str:
+def _settings_ok_text(members: Sequence[NodeFiles]) -> str:
     silent = ", ".join(member.node for member in members if not member.taken.settings)
     return f"all nodes have the same cluster-wide settings in ha.cf{f' (not reported by {silent})' if silent else ''}"
 
 
-def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[Finding]:
+def _differing_settings(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[Finding]:
     """Report cluster-wide settings that differ between the nodes' ha.cf files or between their running values."""
     in_force = dict(
         differences({each.node: {one.name: one.in_force for one in each.taken.settings} for each in members})
     )
     for name, sentence in in_files.items():
-        is_in_force = name in in_force and name not in OF_STARTS
+        is_in_force = name in in_force and name not in STARTUP_ONLY
         where = ", and these values are in effect" if in_force.get(name) == sentence and is_in_force else ""
         if name not in in_force:
             force = next((one.in_force for each in members for one in each.taken.settings if one.name == name), "")
@@ -204,7 +206,7 @@ def _update_address(new: str, unused: set[str]) -> Remedy:
     return advise(f"Add a ucast line for {new} to ha.cf on those nodes, then reload each of them", "heartbeat reload")
 
 
-def unclaimed(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
+def unused_addresses(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
     """Return, for each node, the ucast addresses that belong to no node other than `gone`.
 
     The result is empty if this cannot be determined, because a node is offline or uses an address that ha.cf lacks.
@@ -221,7 +223,7 @@ def unclaimed(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
 
 def _left_over(now: dict[str, NodeNow]) -> Iterator[Finding]:
     nodes: dict[str, list[str]] = {}
-    for node, addresses in unclaimed(now).items():
+    for node, addresses in unused_addresses(now).items():
         for address in dict.fromkeys(addresses):
             nodes.setdefault(address, []).append(node)
     for address, having in nodes.items():
@@ -294,7 +296,7 @@ def _others_on(link: LinkNow, node: str, now: dict[str, NodeNow]) -> list[str]:
     return [name for name, told in now.items() if name != node and (is_for_all or told.ipv6_links is not None)]
 
 
-def _narrow(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _mtu_black_holes(now: dict[str, NodeNow]) -> Iterator[Finding]:
     """Report paths that drop large packets. Reports from both ends are merged if they use the same link name."""
     found: dict[tuple[str, str, int, int], list[str]] = {}
     for node, told in now.items():
@@ -355,12 +357,12 @@ def _clocks(now: dict[str, NodeNow], took_ms: int) -> Iterator[Finding]:
     wrong = [(clock, node) for clock, node in clocks if abs(clock - middle) > margin]
     if len(clocks) > 2 and len(wrong) * 2 < len(clocks):
         for clock, node in wrong:
-            apart = in_words(round(abs(clock - middle) / 1000))
+            apart = human_duration(round(abs(clock - middle) / 1000))
             text = f"the clock of {node} is {apart} {'ahead' if clock > middle else 'behind'}"
             yield Finding.of(WRONG, "machines.clock", text, remedy=_install_ntp(node), node=node)
         return
     (first, behind), (last, ahead) = clocks[0], clocks[-1]
-    text = f"the clocks of {behind} and {ahead} differ by {in_words(round((last - first) / 1000))}"
+    text = f"the clocks of {behind} and {ahead} differ by {human_duration(round((last - first) / 1000))}"
     yield Finding.of(WRONG, "machines.clock", text, remedy=_install_ntp(f"{behind}, {ahead}"))
 
 
@@ -390,14 +392,13 @@ def about_stalls(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         )
 
 
-def _deaths(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _daemon_restarts(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         for death in told.deaths:
             ago = max(0, told.clock_ms // 1000 - death.at)
             if ago < REMEMBERED_S:
-                text = (
-                    f"{death.process} on {node} exited unexpectedly {in_words(ago)} ago ({death.how}) and was restarted"
-                )
+                text = (f"{death.process} on {node} exited unexpectedly {human_duration(ago)} "
+f"ago ({death.how}) and was restarted")
                 advice = advise("Read the node's log, and check whether memory ran out", "dmesg", on=node)
                 facts = {"id": death.process}
                 yield Finding.of(RISK, "machines.daemon-restarted", text, remedy=advice, node=node, facts=facts)

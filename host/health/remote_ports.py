@@ -47,6 +47,6 @@ def about_port(node: str, address: MachineAddress) -> Finding | None:
 def _answers_ping(host: str) -> bool:
     try:
         family, _, _, _, address = socket.getaddrinfo(host, None, type=socket.SOCK_DGRAM)[0]
-        return bool(icmp.answering([icmp.Target(family, address)], _PINGS))  # type: ignore[arg-type]
+        return bool(icmp.ping_targets([icmp.Target(family, address)], _PINGS))  # type: ignore[arg-type]
     except OSError:
         return False

@@ -22,8 +22,8 @@ def about_files(rings: Rings) -> Iterator[Finding]:
             summary = f"Corosync's files on {node} cannot be used"
             finding = Finding.of(WRONG, "machines.corosync-unreadable", summary, ring.trouble, node=node)
             yield replace(finding, text=f"{node}: {ring.trouble}")
-    keys = _odd(rings, lambda ring: ring.key if ring.is_encrypted else b"")
-    if odd := _odd(rings, lambda ring: ring.conf):
+    keys = _differing_groups(rings, lambda ring: ring.key if ring.is_encrypted else b"")
+    if odd := _differing_groups(rings, lambda ring: ring.conf):
         advice = advise("On a node whose file is correct, copy it to the others", "crm corosync push")
         yield Finding.of(WRONG, "machines.corosync-differs", f"corosync.conf differs between {odd}", remedy=advice)
     elif late := {node: ring.not_in_force for node, ring in rings.items() if ring.not_in_force}:
@@ -79,7 +79,7 @@ def about_device(rings: Rings) -> Iterator[Finding]:
         yield Finding.of(WRONG, "machines.qdevice-no-vote", summary, cause, remedy=advice)
 
 
-def _odd(rings: Rings, mark_of: Callable[[RingNow], bytes]) -> str:
+def _differing_groups(rings: Rings, mark_of: Callable[[RingNow], bytes]) -> str:
     """List the nodes grouped by a digest, as in `n1, n2 and n3`. Return an empty string if all digests are equal."""
     groups: dict[bytes, list[str]] = {}
     for node, ring in rings.items():

@@ -33,8 +33,8 @@ from lrmd.messages import Operation
 from lrmd.outcome import printable
 from manage.actions.inspection import inspect_node
 from manage.actions.machine_requests import joined_machines
-from manage.actions.other_nodes import AT_ONCE
-from manage.agents.agent_process import ask_agent
+from manage.actions.other_nodes import PARALLEL_NODES_MAX
+from manage.agents.agent_process import run_agent_locally
 from manage.agents.by_hand import operation_on
 from manage.agents.metadata import read_metadata
 from manage.backend import Backend
@@ -47,7 +47,7 @@ from ocf import arp
 from ocf.agent import Exit
 from ocf.netlink import Kernel
 from pengine.explain.services import ADDRESSES
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.run.nodes import find_node, is_connecting
 from pengine.run.working import Cluster, Node, Resource
 from pengine.status.cluster import read_cluster
@@ -85,18 +85,21 @@ def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Findin
     members = backend.client().state().members
     online = {node.name for node in _cluster(document).nodes if node.online and not is_connecting(node)}
     names = [*members, *(each.name for each in joined_machines(document) if each.name in online)]
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         sights = dict(zip(names, pool.map(partial(_ask, document), names), strict=True))
     merged: dict[bytes, tuple[Finding, list[str]]] = {}
     for name, seen in sights.items():
         for finding in (sight.finding for sight in seen if sight.finding is not None):
             checked = finding if name in members else from_machine(finding, name)
-            if not _is_told(checked, name, told):
+            if not _is_reported(checked, name, told):
                 merged.setdefault(msgspec.json.encode(checked), (checked, []))[1].append(name)
-    return [*(_with_nodes(*each) for each in merged.values()), *_astray({name: sights[name] for name in members})]
+    return [
+        *(_with_nodes(*each) for each in merged.values()),
+        *_wrong_hosts_entries({name: sights[name] for name in members}),
+    ]
 
 
-def _is_told(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
+def _is_reported(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
     if finding.code == CIB_DISK_FULL:
         return any((each.code, each.node) == ("machines.disk", node) for each in told)
     return "report" in finding.facts and any(finding.facts == each.facts for each in told)
@@ -129,21 +132,21 @@ def _ask(document: Document, node: str) -> list[Observation]:
     try:
         output = inspect_node(document, node)
     except ClientError as error:
-        return [_unseen(error.text)]
+        return [_not_checked(error.text)]
     seen = []
     for line in output.out.splitlines():
         with suppress(msgspec.MsgspecError):
             seen.append(from_json(line, Observation))
     why = (output.err.decode(errors="replace").strip().splitlines() or ["timed out"])[-1]
-    return [*seen, _unseen(why)] if output.code else seen
+    return [*seen, _not_checked(why)] if output.code else seen
 
 
-def _unseen(why: str) -> Observation:
+def _not_checked(why: str) -> Observation:
     summary = "the check of units, addresses and disks on {} did not complete"
     return Observation(Finding.of(UNSEEN, "surroundings.not-run", summary, why))
 
 
-def _astray(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
+def _wrong_hosts_entries(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
     own = {member: addresses for member, seen in sights.items() for sight in seen if (addresses := sight.own)}
     for member, seen in sights.items():
         for name, address in (each for sight in seen for each in sight.names.items()):
@@ -154,7 +157,7 @@ def _astray(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
                 )
 
 
-def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
+def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
     """Inspect the local node, whose name is `name`. Checks that may hang run last. `read` returns the current CIB."""
     document = Document.from_bytes(read(), "the CIB")
     cluster = _cluster(document)
@@ -175,7 +178,7 @@ def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
         stations = [
             station for each, probe in single if node in each.found.running_on for station in _station(kernel, probe)
         ]
-    with ThreadPoolExecutor(AT_ONCE * 4) as pool:
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX * 4) as pool:
         ports = pool.map(
             lambda each: about_port(*each), () if node.is_remote_kind else _disconnected(document, cluster)
         )
@@ -186,7 +189,7 @@ def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
     absent = [
         probe for each, probe in single if node not in each.found.running_on and MASK not in probe.parameters.values()
     ]
-    yield from map(Observation, _started_by_hand(absent, own, read, node))
+    yield from map(Observation, _unmanaged_copies(absent, own, read, node))
     failed = {each.resource_id for each in cluster.failed_operations}
     here = [probe for each, probe in probes if node in each.found.running_on or each.base_id in failed]
     yield from map(Observation, about_disks(here))
@@ -218,7 +221,7 @@ def _disabled_at_boot(node: Node) -> Iterator[Finding]:
 
 
 def _cluster(document: Document) -> Cluster:
-    return read_cluster(unpack(document, zone_here()), int(time.time()))
+    return read_cluster(unpack(document, process_zone()), int(time.time()))
 
 
 def _is_watched(primitive: Resource) -> bool:
@@ -238,24 +241,24 @@ def _in_hosts(names: Sequence[str]) -> dict[str, str]:
 # addresses
 
 
-def _station(kernel: Kernel, probe: Operation) -> Iterator[tuple[str, arp.Station]]:
+def _station(kernel: Kernel, probe: Operation) -> Iterator[tuple[str, arp.AddressBinding]]:
     ip = probe.parameters.get("ip", "")
     with suppress(ValueError, OSError):
         if probe.agent.type in ADDRESSES and ip_address(ip).version == 4:
             for address in kernel.addresses(ip):
                 interface = kernel.interface(address.interface)
                 if interface is not None and interface.resolves:
-                    yield probe.resource, arp.Station(interface.name, interface.index, interface.mac, ip)
+                    yield probe.resource, arp.AddressBinding(interface.name, interface.index, interface.mac, ip)
 
 
-def _used_elsewhere(resource: str, station: arp.Station) -> Finding | None:
+def _used_elsewhere(resource: str, station: arp.AddressBinding) -> Finding | None:
     """Report a virtual IP for which another machine answers ARP requests.
 
     Probe twice and confirm that the address is still local, so that a failover in progress is not reported.
     """
     try:
-        other = arp.holder(station, _ARP_MS)
-        if other in (None, _AZURE_NETWORK) or arp.holder(station, _ARP_MS) != other:
+        other = arp.probe_address(station, _ARP_MS)
+        if other in (None, _AZURE_NETWORK) or arp.probe_address(station, _ARP_MS) != other:
             return None
         with Kernel() as kernel:
             if not kernel.addresses(station.ip):
@@ -275,7 +278,7 @@ def _used_elsewhere(resource: str, station: arp.Station) -> Finding | None:
 # services
 
 
-def _started_by_hand(
+def _unmanaged_copies(
     absent: list[Operation], own: Sequence[str], read: Callable[[], bytes], node: Node
 ) -> Iterator[Finding]:
     programs = _programs()
@@ -337,4 +340,7 @@ def _is_costly(probe: Operation) -> bool:
 
 
 def _runs(probe: Operation) -> bool:
-    return ask_agent(msgspec.structs.replace(probe, timeout_ms=min(probe.timeout_ms, MONITOR_MS_MAX))).code == Exit.OK
+    return (
+        run_agent_locally(msgspec.structs.replace(probe, timeout_ms=min(probe.timeout_ms, MONITOR_MS_MAX))).code
+        == Exit.OK
+    )

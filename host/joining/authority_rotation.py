@@ -20,10 +20,10 @@ from cib.configuration import voters
 from crmd.remote_access.files import UnusableFile
 from crmd.remote_access.machines import member_context
 from crmd.remote_messages import Here, Knock, Trust, Trusted
-from host.joining.shared_authority import give_all
+from host.joining.shared_authority import replace_on_all_members
 from ipc import exit_codes
 from manage.actions.machine_requests import JoinedMachine, NoAnswer, ask_machine, joined_machines
-from manage.actions.remote_machines import successor
+from manage.actions.remote_machines import create_replacement_ca
 from manage.backend import Backend
 from manage.ground.failure import Failure
 
@@ -56,7 +56,7 @@ def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None]
             "cannot rotate the CA without quorum: the unreachable members would lose access to their remote nodes",
         )
     off = sorted(set(voters(document)) - set(state.members))
-    silent = _say_to_all(config, machines, Knock())
+    silent = _send_to_all(config, machines, Knock())
     if (off or silent) and not force:
         text = (
             "some nodes are unreachable, so nothing was changed. Use 'crm -F' to skip them; they must "
@@ -65,17 +65,17 @@ def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None]
         raise Failure(exit_codes.UNAVAILABLE, text, (*(f"{name}: offline" for name in off), *_lines(silent)))
     machines = [each for each in machines if each.name not in silent]
 
-    authority, files = successor(config)
-    _all_did(_say_to_all(config, machines, Trust(authority, alone=False)))
+    authority, files = create_replacement_ca(config)
+    _raise_on_errors(_send_to_all(config, machines, Trust(authority, alone=False)))
     tell(f"the new CA is now trusted by {', '.join(each.name for each in machines) or 'no remote node'}")
-    _all_did(give_all(config, state.members, files))
+    _raise_on_errors(replace_on_all_members(config, state.members, files))
     tell(f"the new member certificate is now used by {', '.join(state.members)}")
-    _all_did(_say_to_all(config, machines, Trust(authority, alone=True)))
+    _raise_on_errors(_send_to_all(config, machines, Trust(authority, alone=True)))
     tell("the remote nodes no longer trust the old CA")
     return LeftOut(off, sorted(silent))
 
 
-def _all_did(troubles: dict[str, str]) -> None:
+def _raise_on_errors(troubles: dict[str, str]) -> None:
     if troubles:
         raise Failure(
             exit_codes.ERROR, f"some nodes could not update their certificates, but {AGAIN}", _lines(troubles)
@@ -86,18 +86,18 @@ def _lines(troubles: dict[str, str]) -> tuple[str, ...]:
     return tuple(f"{name}: {trouble}" for name, trouble in troubles.items())
 
 
-def _say_to_all(config: Path, machines: list[JoinedMachine], message: Knock | Trust) -> dict[str, str]:
+def _send_to_all(config: Path, machines: list[JoinedMachine], message: Knock | Trust) -> dict[str, str]:
     """Send a message to all given remote nodes. Return an error message for each node that failed."""
     try:
         context = member_context(config)
     except UnusableFile as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        troubles = pool.map(lambda each: _say(context, each, message), machines)
+        troubles = pool.map(lambda each: _send(context, each, message), machines)
         return {each.name: trouble for each, trouble in zip(machines, troubles, strict=True) if trouble}
 
 
-def _say(context: ssl.SSLContext, machine: JoinedMachine, message: Knock | Trust) -> str:
+def _send(context: ssl.SSLContext, machine: JoinedMachine, message: Knock | Trust) -> str:
     """Send a message to a machine. Return the reason for a failure, or an empty string."""
     try:
         if isinstance(message, Knock):

@@ -39,7 +39,7 @@ GONE_S_MAX = 30.0
 SETTLE_S_MAX = 30.0
 
 
-class ClusterSide:
+class MemberAdmission:
     """Queries and changes the cluster during a join, over its own connection. Methods raise Failure or ClientError."""
 
     def __init__(self, directories: NodeDirectories) -> None:
@@ -86,7 +86,7 @@ class ClusterSide:
             tuple(Member(name, _addresses(name, here)) for name in members),
             links,
             marker,
-            (*self._about(new, known), *about_pending_edits(here.name, trials)),
+            (*self._check_machine(new, known), *about_pending_edits(here.name, trials)),
             new.name in known,
             engine=engine,
             watchdog=self._fencing_watchdog(),
@@ -107,7 +107,7 @@ class ClusterSide:
         options = cluster_options(self._backend.parsed())
         return (self._config().watchdog or "") if options.stonith_enabled and options.watchdog_timeout_ms else ""
 
-    def _about(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
+    def _check_machine(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
         other = same_but_for_case(known, new.name)
         if other:
             text = f"the name {new.name} differs from the existing node {other} only in case"

@@ -15,7 +15,7 @@ from typing import TypeVar
 
 import msgspec
 
-from heartbeat.addresses import on_device, plain
+from heartbeat.addresses import canonical_address, on_device
 from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
 from ipc.blocking import FramedSocket, Unreachable
@@ -34,11 +34,11 @@ class NotTrusted(Exception):
     """The server's certificate does not match the join token."""
 
 
-class RefusedThere(Exception):
+class JoinRefused(Exception):
     """The inviting node rejected the join. The message gives the reason."""
 
 
-class BusyThere(RefusedThere):
+class ClusterBusy(JoinRefused):
     """The request has to wait for the change that the text describes, and can be repeated."""
 
 
@@ -48,9 +48,9 @@ class JoinConnection:
     def __init__(self, connected: ssl.SSLSocket) -> None:
         self._socket = connected
         self._frames = FramedSocket(connected, KNOCK_BYTES_MAX)
-        self.address = plain(connected.getpeername()[0])
+        self.address = canonical_address(connected.getpeername()[0])
 
-    def hear(self, timeout_s: float) -> FromNew:
+    def receive(self, timeout_s: float) -> FromNew:
         """Receive the new machine's next message. Raises OSError, or ValueError for an invalid message."""
         self._frames.set_timeout(timeout_s)
         return _decode_from_new(self._frames.receive())
@@ -64,7 +64,7 @@ class JoinConnection:
         return bool(select.select([self._socket], [], [], wait_s)[0])
 
 
-class Host:
+class InviterConnection:
     """The new machine's end of the connection; a context manager."""
 
     def __init__(self, connected: ssl.SSLSocket) -> None:
@@ -83,20 +83,20 @@ class Host:
         self._frames.send(_encode(message))
 
     def receive(self, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
-        """Receive a reply of the given type. Raises `RefusedThere`, OSError, or ValueError for an invalid message."""
+        """Receive a reply of the given type. Raises `JoinRefused`, OSError, or ValueError for an invalid message."""
         self._frames.set_timeout(timeout_s)
         answer = _decode_from_inviting(self._frames.receive())
         if isinstance(answer, Refused):
-            raise RefusedThere(answer.text)
+            raise JoinRefused(answer.text)
         if isinstance(answer, Busy):
-            raise BusyThere(answer.holder)
+            raise ClusterBusy(answer.holder)
         if not isinstance(answer, kind):
             raise Unreachable(
                 f"unexpected reply {type(answer).__name__} from the inviting node; expected {kind.__name__}"
             )
         return answer
 
-    def __enter__(self) -> Host:
+    def __enter__(self) -> InviterConnection:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -118,7 +118,7 @@ def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
     return context, fingerprint_of(ssl.PEM_cert_to_DER_cert(pem[pem.index(b"-----BEGIN CERT") :].decode("ascii")))
 
 
-def connect(address: str, port: int, token: JoinToken) -> Host:
+def connect(address: str, port: int, token: JoinToken) -> InviterConnection:
     """Connect to the node that issued a token. Raises OSError, or NotTrusted if its certificate does not match."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -135,4 +135,4 @@ def connect(address: str, port: int, token: JoinToken) -> Host:
             f"the server at {address}, port {port}, did not issue this token. Use the exact command that "
             "'crm cluster add' printed"
         )
-    return Host(secured)
+    return InviterConnection(secured)

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from heartbeat.messages import Engine
 from host.corosync import processes
 from host.joining import new_cluster, on_corosync, service
-from host.joining.joining_node import leave_no_trace
+from host.joining.joining_node import roll_back_join
 from host.joining.messages import File, Interface
 from host.joining.node_files import AUTHKEYS, HA_CF, JoinFiles
 from ipc import exit_codes
@@ -21,10 +21,12 @@ from manage.language.parse import parse_line
 
 SECRET_BYTES = 32
 RUNS_S_MAX = 120.0
-_LOOK_S = 0.1
+_POLL_S = 0.1
 
 
-def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine) -> None:
+def create_cluster(
+    backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine
+) -> None:
     """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
     files = first_files(links, name, engine)
     if engine == "corosync":
@@ -35,7 +37,7 @@ def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], nam
         _wait_until_it_runs(backend)
         edit(backend, lambda copy: load_objects(copy, [parse_line(line) for line in _settings(name)], "update"))
     except BaseException:
-        leave_no_trace(entrance)
+        roll_back_join(entrance)
         raise
 
 
@@ -69,4 +71,4 @@ def _wait_until_it_runs(backend: Backend) -> None:
         if time.monotonic() > until:
             text = f"the cluster was started but is not ready after {RUNS_S_MAX:.0f} s: {why}"
             raise Failure(exit_codes.TIMEOUT, text, ("See /var/log/pacekeeper/ha-log for details.",))
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)

@@ -31,12 +31,12 @@ class Invitation:
         self._name = name if kind == "member" else ""
         self.remote_name = "" if kind == "member" else name
         self._tries = TRIES
-        self._inside = ""
+        self._joining = ""
         """The name of the machine that is currently joining."""
         self.joined = ""
         """The node that has become a member."""
 
-    def knock(self, secret: bytes, name: str, now: float) -> str:
+    def begin_attempt(self, secret: bytes, name: str, now: float) -> str:
         """Validate a join attempt. Return an empty string if it may proceed, or else the reason for rejecting it."""
         if not hmac.compare_digest(secret, self._secret):
             self._tries = max(0, self._tries - 1)
@@ -48,24 +48,24 @@ class Invitation:
             return f"the token was already used by {self.joined}. Run 'crm cluster add' on a member to get a new one"
         if self.ended(now):
             return "the token is no longer valid. Run 'crm cluster add' on a member to get a new one"
-        if self._inside:
-            return f"{self._inside} is currently joining with this token. Try again when that attempt has ended"
+        if self._joining:
+            return f"{self._joining} is currently joining with this token. Try again when that attempt has ended"
         if self._name and name != self._name:
             return f"the token is for node {self._name}, but this machine is named {name}"
-        self._inside = name
+        self._joining = name
         return ""
 
     def admit(self) -> None:
         """Bind the token to the joining node, before that node is announced to the members."""
-        assert self._inside, "a join must be in progress"
-        self._name = self._inside
+        assert self._joining, "a join must be in progress"
+        self._name = self._joining
 
-    def left(self, is_member: bool) -> None:
+    def end_attempt(self, is_member: bool) -> None:
         """Record the end of the current join attempt, and consume the token if it succeeded."""
-        assert self._inside, "a join must be in progress"
+        assert self._joining, "a join must be in progress"
         if is_member:
-            self.joined = self._inside
-        self._inside = ""
+            self.joined = self._joining
+        self._joining = ""
 
     def withdraw(self) -> None:
         """Reject further attempts. A join that is in progress may finish."""
@@ -73,7 +73,7 @@ class Invitation:
 
     def ended(self, now: float) -> str:
         """Return why the invitation has ended, or an empty string while it is valid or a join is in progress."""
-        if self._inside:
+        if self._joining:
             return ""
         if self.joined:
             return f"{self.joined} has joined"

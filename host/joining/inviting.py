@@ -11,7 +11,7 @@ import subprocess
 from heartbeat.addresses import with_port
 from host.joining.connection import PORT_DEFAULT
 from host.joining.invitation import Kind
-from host.joining.listener import open_gates
+from host.joining.listener import listener_pids
 from host.joining.service import own_command
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
@@ -46,7 +46,7 @@ def invite(address: str, minutes: int, name: str = "", kind: Kind = "member") ->
 
 def withdraw(directories: NodeDirectories) -> int:
     """Withdraw all open invitations of this node, and return their number."""
-    gates = open_gates(directories)
+    gates = listener_pids(directories)
     for pid in gates:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGTERM)

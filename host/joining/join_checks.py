@@ -10,7 +10,7 @@ from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import FilesTaken
 from host.joining.messages import Finding, Heard, LinkOffer, Machine
 from ipc.distribution import this_family
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 
 CLOCKS_MS_MAX = 2000
 """The maximum clock difference. A larger one makes logs hard to correlate and can expire failures too early."""
@@ -51,7 +51,7 @@ def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Find
     """Report a clock difference. `travelled_ms` is the round-trip time, which bounds the measurement error."""
     apart = abs(new.clock_ms + travelled_ms // 2 - old.clock_ms)
     if apart - travelled_ms > CLOCKS_MS_MAX:
-        text = f"the clocks of {new.name} and {old.name} differ by {in_words(round(apart / 1000))}"
+        text = f"the clocks of {new.name} and {old.name} differ by {human_duration(round(apart / 1000))}"
         yield Finding(text, f"run '{this_family().install('chrony')}' on both to synchronise them with NTP")
 
 

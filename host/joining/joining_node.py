@@ -14,9 +14,9 @@ from heartbeat.addresses import is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
 from host.corosync import processes
 from host.joining import remote_service, service
-from host.joining.connection import BusyThere, Host
+from host.joining.connection import ClusterBusy, InviterConnection
 from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions
-from host.joining.links import interface_for, translated
+from host.joining.links import interface_for, with_interface_names
 from host.joining.machine import addresses_of, this_machine
 from host.joining.messages import (
     PROTOCOL,
@@ -57,15 +57,15 @@ class JoinFindings(Struct, frozen=True):
     """The local interface for each link of the cluster."""
 
 
-def examine(host: Host, token: JoinToken, tell: Callable[[str], None]) -> JoinFindings:
-    """Present the token and run the preflight checks. Raises `RefusedThere`, Failure, OSError and ValueError."""
+def examine(host: InviterConnection, token: JoinToken, tell: Callable[[str], None]) -> JoinFindings:
+    """Present the token and run the preflight checks. Raises `JoinRefused`, Failure, OSError and ValueError."""
     announced = ""
     while True:
         here, begun = this_machine(), time.monotonic()
         try:
             welcome = host.ask(Knock(PROTOCOL, token.secret, here), Welcome)
             break
-        except BusyThere as holder:
+        except ClusterBusy as holder:
             if str(holder) != announced:
                 tell(f"waiting for {holder}")
             announced = str(holder)
@@ -115,7 +115,9 @@ def _about(here: Machine, welcome: Welcome, travelled_ms: int) -> Iterator[Findi
         yield from about_resolving(here.name, member.name, addresses_of(member.name), member.addresses)
 
 
-def _try_paths(host: Host, here: Machine, welcome: Welcome, interfaces: tuple[Interface, ...]) -> Iterator[Finding]:
+def _try_paths(
+    host: InviterConnection, here: Machine, welcome: Welcome, interfaces: tuple[Interface, ...]
+) -> Iterator[Finding]:
     pairs = list(zip(welcome.links, interfaces, strict=True))
     mtus = [interface.mtu for interface in interfaces]
     with Probes([ends_of(link, own.device, own.address, link.address) for link, own in pairs], listens=True) as probes:
@@ -126,7 +128,13 @@ def _try_paths(host: Host, here: Machine, welcome: Welcome, interfaces: tuple[In
 
 
 def join_as_member(
-    host: Host, examined: JoinFindings, entrance: JoinFiles, tell: Callable[[str], None], *, replaces: bool, force: bool
+    host: InviterConnection,
+    examined: JoinFindings,
+    entrance: JoinFiles,
+    tell: Callable[[str], None],
+    *,
+    replaces: bool,
+    force: bool,
 ) -> None:
     """Install the cluster's files and start this node. On error, undo all changes and raise as `examine` does."""
     interfaces = examined.interfaces
@@ -136,14 +144,14 @@ def join_as_member(
     if on_corosync:
         processes.stop()
     try:
-        entrance.put([_own(file, devices) for file in admitted.files])
+        entrance.put([_with_local_interfaces(file, devices) for file in admitted.files])
         tell("starting this node")
         service.start()
         if on_corosync:
-            processes.follow_device()
+            processes.sync_qdevice()
         host.ask(Running(), Joined, MEMBER_S + _GRACE_S)
     except BaseException:
-        leave_no_trace(entrance)
+        roll_back_join(entrance)
         raise
 
 
@@ -155,7 +163,7 @@ def has_joined(backend: Backend, name: str) -> bool:
         return False
 
 
-def leave_no_trace(entrance: JoinFiles) -> None:
+def roll_back_join(entrance: JoinFiles) -> None:
     """Stop the daemons and restore the previous files after a failed or interrupted join. Raises Failure."""
     directories = NodeDirectories.from_environment()
     if is_remote_machine(directories.config):
@@ -164,16 +172,16 @@ def leave_no_trace(entrance: JoinFiles) -> None:
         service.stop()
         if entrance.is_of_corosync:
             processes.stop()
-    entrance.take_back()
+    entrance.roll_back()
     release_unit()
 
 
-def _own(file: File, devices: dict[str, str]) -> File:
+def _with_local_interfaces(file: File, devices: dict[str, str]) -> File:
     if (file.place, file.name) != ("config", HA_CF):
         return file
     return File(
         "config",
         HA_CF,
-        translated(file.content.decode(errors="surrogateescape"), devices).encode(errors="surrogateescape"),
+        with_interface_names(file.content.decode(errors="surrogateescape"), devices).encode(errors="surrogateescape"),
         file.mode,
     )

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from host.joining import remote_service
-from host.joining.connection import Host
+from host.joining.connection import InviterConnection
 from host.joining.messages import Admitted, Joined, LetIn, RemoteOffer, Running
 from host.joining.node_files import JoinFiles
 from ipc.directories import NodeDirectories
 
 
-def join_as_remote(host: Host, offer: RemoteOffer, entrance: JoinFiles, tell: Callable[[str], None]) -> None:
+def join_as_remote(
+    host: InviterConnection, offer: RemoteOffer, entrance: JoinFiles, tell: Callable[[str], None]
+) -> None:
     """Install the issued certificate and start the remote daemon. On error, undo all changes and re-raise."""
     directories = NodeDirectories.from_environment()
     ran_before = bool(remote_service.process(directories))
@@ -26,7 +28,7 @@ def join_as_remote(host: Host, offer: RemoteOffer, entrance: JoinFiles, tell: Ca
         host.ask(Running(), Joined)
     except BaseException:
         remote_service.stop(directories)
-        entrance.take_back()
+        entrance.roll_back()
         if ran_before:
             remote_service.start(directories)
         raise

@@ -76,7 +76,7 @@ def networks(interfaces: Sequence[Interface]) -> list[Interface]:
     return list(found.values())
 
 
-def translated(ha_cf: str, devices: Mapping[str, str]) -> str:
+def with_interface_names(ha_cf: str, devices: Mapping[str, str]) -> str:
     """Return ha.cf with its interface names replaced according to `devices`."""
     return "".join(_translated(line, devices) for line in re.split(r"(?<=\n)", ha_cf))
 

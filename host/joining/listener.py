@@ -14,26 +14,26 @@ import time
 from collections.abc import Callable, Iterator
 
 from crmd.client import ClientError
-from host.joining.cluster_side import ClusterSide
+from host.joining.cluster_side import MemberAdmission
 from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
 from host.joining.invitation import Invitation, Kind
 from host.joining.membership_lock import MembershipLock
 from host.joining.messages import PROTOCOL, Knock, Machine, Refused
-from host.joining.remote_side import RemoteSide
-from host.joining.remote_visit import RemoteVisit
+from host.joining.remote_side import RemoteAdmission
+from host.joining.remote_visit import RemoteJoinSession
 from host.joining.token import SECRET_BYTES, JoinToken
-from host.joining.visit import Visit
+from host.joining.visit import JoinSession
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from manage.backend import LiveBackend
-from manage.ground.failure import Failure, in_words
+from manage.ground.failure import Failure, format_os_error
 
 PORTS = 16
 """The maximum number of open invitations. Each uses its own port."""
-KNOCK_S = 10.0
+FIRST_MESSAGE_S = 10.0
 """The timeout for a client's first message."""
-STRANGERS_MAX = 16
+CONNECTIONS_MAX = 16
 NOTES = "invitations"
 
 
@@ -45,7 +45,7 @@ class JoinListener:
         self._invitation = invitation
         self._context = context
         self._one = threading.Lock()
-        self._strangers = threading.Semaphore(STRANGERS_MAX)
+        self._strangers = threading.Semaphore(CONNECTIONS_MAX)
 
     def run(self, listener: socket.socket) -> str:
         """Accept connections until the invitation ends, and return the reason why it ended."""
@@ -67,10 +67,10 @@ class JoinListener:
 
     def _receive(self, accepted: socket.socket) -> None:
         try:
-            accepted.settimeout(KNOCK_S)
+            accepted.settimeout(FIRST_MESSAGE_S)
             with contextlib.suppress(OSError, ValueError), self._context.wrap_socket(accepted, server_side=True) as tls:
                 visitor = JoinConnection(tls)
-                knock = visitor.hear(KNOCK_S)
+                knock = visitor.receive(FIRST_MESSAGE_S)
                 if isinstance(knock, Knock):
                     self._let_in(visitor, knock)
         finally:
@@ -80,7 +80,7 @@ class JoinListener:
     def _let_in(self, visitor: JoinConnection, knock: Knock) -> None:
         name = knock.machine.name
         with self._one:
-            refusal = self._invitation.knock(knock.secret, name, time.monotonic())
+            refusal = self._invitation.begin_attempt(knock.secret, name, time.monotonic())
         if refusal:
             _log(f"{name!r} ({visitor.address}) was refused: {refusal}")
             visitor.answer(Refused(refusal))
@@ -98,8 +98,8 @@ class JoinListener:
                 visit.run()
         except OSError as error:
             # Without an answer, the new machine would suspect its firewall.
-            _log(f"{name} ({visitor.address}): {in_words(error)}")
-            visitor.answer(Refused(f"the join failed on {os.uname().nodename}: {in_words(error)}"))
+            _log(f"{name} ({visitor.address}): {format_os_error(error)}")
+            visitor.answer(Refused(f"the join failed on {os.uname().nodename}: {format_os_error(error)}"))
         except (Failure, ClientError) as error:
             _log(f"{name} ({visitor.address}): {error.text}")
             visitor.answer(Refused(" ".join((error.text, *error.details))))
@@ -107,30 +107,30 @@ class JoinListener:
             self._end(visit)
             _log(f"{name} ({visitor.address}) {'has joined' if visit.is_member else 'has not joined'}")
 
-    def _visit(self, visitor: JoinConnection, machine: Machine) -> Visit | RemoteVisit:
+    def _visit(self, visitor: JoinConnection, machine: Machine) -> JoinSession | RemoteJoinSession:
         kind, name = self._invitation.kind, self._invitation.remote_name
         if kind == "member":
             lock = MembershipLock(f"the join of {machine.name}")
-            return Visit(ClusterSide(self._directories), visitor, machine, self._admit, lock)
-        cluster = RemoteSide(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
-        return RemoteVisit(cluster, visitor, machine)
+            return JoinSession(MemberAdmission(self._directories), visitor, machine, self._admit, lock)
+        cluster = RemoteAdmission(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
+        return RemoteJoinSession(cluster, visitor, machine)
 
-    def _end(self, visit: Visit | RemoteVisit) -> None:
+    def _end(self, visit: JoinSession | RemoteJoinSession) -> None:
         try:
-            if isinstance(visit, Visit):
+            if isinstance(visit, JoinSession):
                 visit.end()
         except (Failure, ClientError) as error:
             _log(error.text)
         finally:
             with self._one:
-                self._invitation.left(visit.is_member)
+                self._invitation.end_attempt(visit.is_member)
 
     def _admit(self) -> None:
         with self._one:
             self._invitation.admit()
 
 
-def hold_open(
+def serve_invitation(
     directories: NodeDirectories, seconds: float, name: str, tell: Callable[[int, str], None], kind: Kind = "member"
 ) -> None:
     """Create an invitation and serve it for up to `seconds`. `tell` receives the port and token. Raises Failure."""
@@ -139,7 +139,7 @@ def hold_open(
     secret = os.urandom(SECRET_BYTES)
     with _listen() as listener:
         port = listener.getsockname()[1]
-        with _noted(directories, port):
+        with _pid_file(directories, port):
             invitation = Invitation(secret, time.monotonic() + seconds, name, kind)
             signal.signal(signal.SIGTERM, lambda *_: invitation.withdraw())
             tell(port, JoinToken(fingerprint, secret).text)
@@ -158,8 +158,8 @@ def _listen() -> socket.socket:
 
 
 @contextlib.contextmanager
-def _noted(directories: NodeDirectories, port: int) -> Iterator[None]:
-    """Hold a locked PID file, by which `open_gates` finds this process while it is running."""
+def _pid_file(directories: NodeDirectories, port: int) -> Iterator[None]:
+    """Hold a locked PID file, by which `listener_pids` finds this process while it is running."""
     path = directories.run / NOTES / str(port)
     make_directory(path.parent, 0o700)
     with path.open("w") as note:
@@ -172,7 +172,7 @@ def _noted(directories: NodeDirectories, port: int) -> Iterator[None]:
             path.unlink(missing_ok=True)
 
 
-def open_gates(directories: NodeDirectories) -> list[int]:
+def listener_pids(directories: NodeDirectories) -> list[int]:
     """Return the PIDs of the processes that serve open invitations."""
     found = []
     for path in sorted((directories.run / NOTES).glob("*")):

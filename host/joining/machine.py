@@ -15,7 +15,7 @@ from heartbeat.addresses import is_link_local
 from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
 from host.corosync.here import real_program
 from host.joining.messages import Finding, Interface, Machine
-from host.placing.other_stack import is_call_of_ours
+from host.placing.other_stack import is_pacekeeper_tool
 from ipc.version import VERSION
 
 _ADDRESS, _MASK, _MTU, _FLAGS = 0x8915, 0x891B, 0x8921, 0x8913
@@ -42,7 +42,7 @@ def interfaces() -> Iterator[Interface]:
             lasting, key=lambda own: (is_link_local(own.address), own.is_deprecated, own.device, own.address)
         ):
             try:
-                (flags,) = struct.unpack_from("=H", _ask(asked, each.device, _FLAGS))
+                (flags,) = struct.unpack_from("=H", _interface_ioctl(asked, each.device, _FLAGS))
                 mtu = mtu_of(each.device, socket.AF_INET6)
             except OSError:
                 continue  # The interface has been removed.
@@ -54,16 +54,18 @@ def _with_ipv4() -> Iterator[Interface]:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asked:
         for _, device in socket.if_nameindex():
             try:
-                (flags,) = struct.unpack_from("=H", _ask(asked, device, _FLAGS))
-                address, mask = (socket.inet_ntoa(_ask(asked, device, code)[4:8]) for code in (_ADDRESS, _MASK))
-                (mtu,) = struct.unpack_from("=i", _ask(asked, device, _MTU))
+                (flags,) = struct.unpack_from("=H", _interface_ioctl(asked, device, _FLAGS))
+                address, mask = (
+                    socket.inet_ntoa(_interface_ioctl(asked, device, code)[4:8]) for code in (_ADDRESS, _MASK)
+                )
+                (mtu,) = struct.unpack_from("=i", _interface_ioctl(asked, device, _MTU))
             except OSError:
                 continue  # The interface has no IPv4 address or has been removed.
             if flags & _UP and not flags & _LOOPBACK:
                 yield Interface(device, address, ip_interface(f"{address}/{mask}").network.prefixlen, mtu)
 
 
-def _ask(asked: socket.socket, device: str, code: int) -> bytes:
+def _interface_ioctl(asked: socket.socket, device: str, code: int) -> bytes:
     """Run an interface ioctl and return the part of the ifreq structure after the name. Raises OSError."""
     return fcntl.ioctl(asked, code, struct.pack("40s", device.encode()[:15]))[16:]
 
@@ -93,7 +95,7 @@ def other_software(
             yield Finding(f"{service} is enabled and will start at boot", _stop(service))
 
 
-def in_the_way_of_remote(port: int, root: Path = Path("/")) -> Iterator[Finding]:
+def remote_port_conflicts(port: int, root: Path = Path("/")) -> Iterator[Finding]:
     """Report anything that would prevent the remote daemon, which must be stopped, from listening on `port`."""
     if _is_enabled("pacemaker_remote", root):
         yield Finding("pacemaker_remote is enabled and will start at boot", _stop("pacemaker_remote"))
@@ -110,7 +112,7 @@ def _stop(service: str) -> str:
 
 def _processes(root: Path) -> Iterator[str]:
     for entry in (root / "proc").iterdir():
-        if entry.name.isdigit() and not is_call_of_ours(entry):
+        if entry.name.isdigit() and not is_pacekeeper_tool(entry):
             try:
                 yield (entry / "comm").read_text(errors="replace").strip()
             except OSError:

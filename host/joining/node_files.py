@@ -25,13 +25,13 @@ from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
 """The files that hold the rollback state of a node that was migrated from another cluster manager."""
 _NOTES = "joining.json"
-PUT_AWAY = "before-"
+BACKUP_PREFIX = "before-"
 """The name prefix of the backup directories that hold the files of this machine's previous cluster."""
 Place = Literal["config", "state", "corosync"]
 _SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("config", DIRECTORY), ("state", "secrets"))
@@ -44,7 +44,7 @@ _OWN: tuple[tuple[Place, str], ...] = (
 """All files and directories that are specific to one cluster."""
 
 
-class _Notes(msgspec.Struct):
+class _Journal(msgspec.Struct):
     """The journal of the changes that a join makes to this machine."""
 
     moved: dict[str, str] = msgspec.field(default_factory=dict)
@@ -106,29 +106,31 @@ class JoinFiles:
         for place in ("state", "config"):
             make_directory(getattr(self._directories, place), 0o750 if place == "state" else 0o755)
         try:
-            self._put_away(tuple({_inside(file.name).partition("/")[0] for file in files if file.place == "corosync"}))
+            self._back_up_existing(
+                tuple({_safe_relative_path(file.name).partition("/")[0] for file in files if file.place == "corosync"})
+            )
             for file in files:
-                path = self._directory(file.place) / _inside(file.name)
+                path = self._directory(file.place) / _safe_relative_path(file.name)
                 make_directory(path.parent, 0o700 if file.place == "state" else 0o755)
-                write_whole(path, file.content, file.mode & 0o777)
+                write_atomically(path, file.content, file.mode & 0o777)
         except OSError as error:
             raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
 
-    def _put_away(self, of_corosync: tuple[str, ...]) -> None:
+    def _back_up_existing(self, of_corosync: tuple[str, ...]) -> None:
         """Move a previous cluster's files aside, so that its CIB cannot be mistaken for a newer version."""
         now = time.strftime("%Y-%m-%d-%H%M%S")
-        notes = _Notes(voters=_known(self._directories.state).nodes, of_corosync=of_corosync)
+        notes = _Journal(voters=_read_durable_state(self._directories.state).nodes, of_corosync=of_corosync)
         for place, name in notes.own:
             directory = self._directory(place)
             if (directory / name).exists():
-                notes.moved[str(directory / name)] = str(directory / f"{PUT_AWAY}{now}" / name)
-        write_whole(self._path, msgspec.json.encode(notes), 0o600)
+                notes.moved[str(directory / name)] = str(directory / f"{BACKUP_PREFIX}{now}" / name)
+        write_atomically(self._path, msgspec.json.encode(notes), 0o600)
         _change_voters(self._directories.state, ())
         for old, new in notes.moved.items():
             make_directory(Path(new).parent, 0o700)
             os.rename(old, new)
 
-    def take_back(self) -> None:
+    def roll_back(self) -> None:
         """Restore the files that existed before the open transaction, if there is one. Raises Failure."""
         if not self.is_open:
             return
@@ -148,15 +150,15 @@ class JoinFiles:
         except OSError as error:
             raise Failure(exit_codes.IO_ERROR, f"cannot remove {error.filename}: {error.strerror}") from None
 
-    def keep(self) -> list[str]:
+    def commit(self) -> list[str]:
         """Commit the transaction, and return the directories that hold the previous files. Raises Failure."""
         kept = sorted({str(Path(kept).parent) for kept in self._read().moved.values()})
         self._path.unlink()
         return kept
 
-    def _read(self) -> _Notes:
+    def _read(self) -> _Journal:
         try:
-            return msgspec.json.decode(self._path.read_bytes(), type=_Notes)
+            return msgspec.json.decode(self._path.read_bytes(), type=_Journal)
         except (OSError, msgspec.MsgspecError) as error:
             text = (
                 f"cannot read {self._path}, the journal of an interrupted join ({error}). Remove the file and try again"
@@ -182,19 +184,19 @@ def _change_voters(state: Path, nodes: tuple[str, ...]) -> None:
     An empty tuple selects the nodes in ha.cf. The incarnation and voting records are kept, because the node may rejoin
     its previous cluster. Raises Failure and OSError.
     """
-    known = _known(state)
+    known = _read_durable_state(state)
     if known.nodes != nodes:
         write_state(state, msgspec.structs.replace(known, nodes=nodes))
 
 
-def _known(state: Path) -> DurableState:
+def _read_durable_state(state: Path) -> DurableState:
     try:
         return read_state(state, 0)
     except (StateUnreadable, OSError) as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
 
 
-def _inside(name: str) -> str:
+def _safe_relative_path(name: str) -> str:
     """Return a normalised relative path. Raises Failure if it could lead outside its directory."""
     path = PurePosixPath(name)
     if path.is_absolute() or ".." in path.parts or not path.parts or "\0" in name:

@@ -16,7 +16,7 @@ REMOVED = ".removed"
 """The suffix for retired configuration files. Renaming ha.cf prevents a start but keeps the file for reference."""
 
 
-def put_away(directories: NodeDirectories) -> None:
+def deconfigure(directories: NodeDirectories) -> None:
     """Deconfigure a stopped node so that it cannot rejoin automatically. Raises Failure and OSError."""
     ha_cf = directories.config / HA_CF
     if ha_cf.exists():
@@ -27,7 +27,7 @@ def put_away(directories: NodeDirectories) -> None:
     release()
 
 
-def leave_for_good(directories: NodeDirectories) -> None:
+def leave_cluster(directories: NodeDirectories) -> None:
     """Stop and deconfigure this node and its Corosync, which would keep trying to join. Raises Failure and OSError."""
     on_corosync = here.is_engine()
     service.stop()
@@ -36,12 +36,12 @@ def leave_for_good(directories: NodeDirectories) -> None:
         for path in (CONF, KEY):
             if path.exists():
                 path.rename(path.with_name(path.name + REMOVED))
-    put_away(directories)
+    deconfigure(directories)
     if on_corosync:
-        processes.retire()
+        processes.disable_units()
 
 
-def put_away_remote(directories: NodeDirectories) -> None:
+def deconfigure_remote(directories: NodeDirectories) -> None:
     """Stop and disable this remote node, and delete its certificates. Raises Failure and OSError."""
     remote_service.stop(directories)
     remote_service.enable(wanted=False)

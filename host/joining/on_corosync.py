@@ -68,14 +68,14 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
 
 def is_listed_at(root: Section, name: str, addresses: Sequence[str]) -> bool:
     """Return whether Corosync's node list has this name with one of these addresses. Raises Failure."""
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         words = [word for node in node_list.listed(root) if node.name == name for word in node.addresses.values()]
     return any(address in addresses for word in words for address in addresses_of(word))
 
 
 def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> list[LinkOffer]:
     """Return this node's Corosync links in order. Raises Failure if one is down, since a new node needs all of them."""
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         own = next((node for node in node_list.listed(root) if node.name == os.uname().nodename), None)
         if own is None:
             raise Failure(exit_codes.CONFIG, f"{here.conf_path()} does not list {os.uname().nodename}")
@@ -89,11 +89,11 @@ def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> 
             raise Failure(exit_codes.CONFIG, f"Corosync link {link} is down: no local interface has the address {word}")
         address, interface = fitting[0]
         place = (interface.device, address, interface.prefix, interface.mtu)
-        found.append(LinkOffer("ucast", *place, ports[link], stream_port, trial_port=_free(address, ports[link])))
+        found.append(LinkOffer("ucast", *place, ports[link], stream_port, trial_port=_test_port(address, ports[link])))
     return found
 
 
-def _free(address: str, port: int) -> int:
+def _test_port(address: str, port: int) -> int:
     """Return Corosync's UDP port for the link test if it is free, or else another free port.
 
     Corosync binds its port only when it has a peer, which already shows that the port is reachable. Raises OSError.
@@ -108,17 +108,19 @@ def _free(address: str, port: int) -> int:
 
 def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int, *, trial: bool = False) -> None:
     """Add a node to the node list of all members, or update its addresses and keep its ID. Raises Failure."""
-    with here.about_conf():
+    with here.conf_errors_as_failure():
         nodes = node_list.listed(rollout.root)
     wanted = dict(zip(nodes[0].addresses, addresses, strict=True))
     known = next((node for node in nodes if node.name == name), None)
     if known is None:
-        rollout.change(lambda text: node_list.newer(node_list.with_node(text, name, wanted, wanted_id)), trial=trial)
+        rollout.change(
+            lambda text: node_list.with_next_version(node_list.with_node(text, name, wanted, wanted_id)), trial=trial
+        )
     elif moved := {link: new for link, new in wanted.items() if new not in addresses_of(known.addresses[link])}:
         rollout.move(name, moved, trial=trial)
 
 
-def strangers_conf() -> Path | None:
+def foreign_conf() -> Path | None:
     """Return the path of the local corosync.conf if it may belong to another cluster, otherwise None."""
     try:
         text = ring_files.read_conf(ring_files.CONF)

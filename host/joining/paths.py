@@ -51,7 +51,7 @@ class PathTest:
                 found.append((link, data.ljust(whole, b"\0") if kind == _WHOLE else data))
         return found
 
-    def take(self, data: bytes) -> None:
+    def receive(self, data: bytes) -> None:
         """Process a received datagram. Ignore it if it is not from the peer in this test."""
         head = len(self._wanted)
         if data[:head] != self._wanted or len(data) < head + 3:

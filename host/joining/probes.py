@@ -17,7 +17,7 @@ from typing import Literal
 from msgspec import Struct
 
 from heartbeat.config.links import Bcast, Mcast
-from heartbeat.network.interfaces import SocketAddress, family_of, socket_address, uncut
+from heartbeat.network.interfaces import SocketAddress, family_of, socket_address, without_fragmentation
 from heartbeat.network.links import open_links, udp_socket
 from host.joining.messages import Heard
 from host.joining.paths import PathTest
@@ -44,7 +44,7 @@ class PathEnds(Struct, frozen=True):
     """The peer's UDP port, if it differs from `port`."""
 
 
-class _Way(Struct, frozen=True):
+class _LinkSocket(Struct, frozen=True):
     socket: socket.socket
     target: SocketAddress | None
     """The destination address, or None for a connected socket."""
@@ -58,19 +58,19 @@ class Probes:
         self._ends = ends
         self._open = contextlib.ExitStack()
         try:
-            self._ways = [self._way(end) for end in ends]
+            self._ways = [self._open_socket(end) for end in ends]
             for place in dict.fromkeys(socket_address(end.own, end.stream_port, end.device) for end in ends if listens):
                 self._open.enter_context(socket.create_server(place, family=family_of(place[0])))
         except BaseException:
             self._open.close()
             raise
 
-    def _way(self, end: PathEnds) -> _Way:
+    def _open_socket(self, end: PathEnds) -> _LinkSocket:
         if end.kind == "ucast":
             connected = self._open.enter_context(udp_socket(end.device, family_of(end.own)))
             connected.bind(socket_address(end.own, end.port, end.device))
             connected.connect(socket_address(end.other, end.other_port or end.port, end.device))
-            way = _Way(connected, None)
+            way = _LinkSocket(connected, None)
         else:
             config = (
                 Bcast(end.device, end.port)
@@ -79,8 +79,8 @@ class Probes:
             )
             link = open_links((config,), None)[0]
             self._open.callback(link.close)
-            way = _Way(link.socket, socket_address(*link.targets[0], end.device))
-        self._open.enter_context(uncut(way.socket))
+            way = _LinkSocket(link.socket, socket_address(*link.targets[0], end.device))
+        self._open.enter_context(without_fragmentation(way.socket))
         return way
 
     def run(self, test: PathTest) -> tuple[Heard, ...]:
@@ -109,7 +109,7 @@ class Probes:
         while (left := until - time.monotonic()) > 0:
             for ready in select.select([way.socket for way in self._ways], [], [], left)[0]:
                 with contextlib.suppress(OSError):
-                    test.take(ready.recv(_BYTES_MAX))
+                    test.receive(ready.recv(_BYTES_MAX))
 
     def close(self) -> None:
         """Close all sockets."""

@@ -61,7 +61,7 @@ def start(directories: NodeDirectories) -> None:
         except Failure:
             raise _no_start(log) from None
     else:
-        child, log = _start_alone(directories), str(directories.log / _OUTPUT)
+        child, log = _start_without_systemd(directories), str(directories.log / _OUTPUT)
     until = time.monotonic() + START_S_MAX
     while not process(directories):
         if time.monotonic() > until or (child is not None and child.poll() is not None):
@@ -75,7 +75,7 @@ def _no_start(log: str) -> Failure:
     return Failure(exit_codes.ERROR, "pacekeeper-remoted failed to start", (f"For details, see: {log}",))
 
 
-def _start_alone(directories: NodeDirectories) -> subprocess.Popen[bytes]:
+def _start_without_systemd(directories: NodeDirectories) -> subprocess.Popen[bytes]:
     """Start the daemon directly, with a filtered environment so that services do not depend on the caller's shell."""
     command, environment = module_command("remoted")
     kept = {

@@ -39,7 +39,7 @@ def remote_names(document: Document) -> set[str]:
     return {*remote_nodes(document), *(node.uname for node in nodes(document) if node.kind == "remote")}
 
 
-def refuse_name(document: Document, name: str, *, guest: bool) -> None:
+def check_remote_name(document: Document, name: str, *, guest: bool) -> None:
     """Raise Failure if a name cannot be used for a remote or guest node."""
     if name in voters(document):
         text = f"{name} is a member of the cluster. To make it a remote node, run 'crm cluster remove {name}' first"
@@ -83,7 +83,7 @@ def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str) ->
         load_objects(copy, [parse_line(line)], "update")
 
 
-class RemoteSide:
+class RemoteAdmission:
     """Adds one machine to the cluster as a remote or guest node. Its methods raise Failure."""
 
     def __init__(self, directories: NodeDirectories, backend: Backend, name: str, address: str, *, guest: bool) -> None:
@@ -105,7 +105,7 @@ class RemoteSide:
             raise Failure(exit_codes.CONFIG, text)
         document, known = self._checked()
         names = [e.get("value", "") for e in descendants(document.root) if e.get("name") == "cluster-name"]
-        offer = RemoteOffer(self.name, self._place(known).port, is_connected=known is not None or not self._guest)
+        offer = RemoteOffer(self.name, self._endpoint(known).port, is_connected=known is not None or not self._guest)
         members = tuple(Member(name, ()) for name in self._backend.client().state().members)
         findings = tuple(_about(new, document))
         return Welcome(this_machine(), names[0] if names else "", members, (), b"", findings, remote=offer)
@@ -129,15 +129,15 @@ class RemoteSide:
         """Repeat the invitation's checks, since the cluster may have changed. Return the CIB and the node's entry."""
         refuse_earlier_versions(self._backend)
         document = self._backend.parsed()
-        refuse_name(document, self.name, guest=self._guest)
+        check_remote_name(document, self.name, guest=self._guest)
         return document, remote_nodes(document).get(self.name)
 
-    def _place(self, known: ConfiguredRemote | None) -> MachineAddress:
+    def _endpoint(self, known: ConfiguredRemote | None) -> MachineAddress:
         return known.address if known is not None else MachineAddress(self._address, REMOTE_PORT)
 
     def _reach(self, known: ConfiguredRemote | None) -> None:
-        place, until = self._place(known), time.monotonic() + ANSWERS_S
-        while trouble := self._trouble(place):
+        place, until = self._endpoint(known), time.monotonic() + ANSWERS_S
+        while trouble := self._connection_error(place):
             if time.monotonic() > until:
                 text = f"{this_machine().name} cannot connect to {self.name} at {place.host} ({trouble}):"
                 ways = [f"open TCP port {place.port} for all members in the firewall of {self.name}"]
@@ -149,7 +149,7 @@ class RemoteSide:
                 raise Failure(exit_codes.UNAVAILABLE, text, ("; ".join(ways),))
             time.sleep(0.2)
 
-    def _trouble(self, place: MachineAddress) -> str:
+    def _connection_error(self, place: MachineAddress) -> str:
         """Connect and verify the new certificate. Return an error message, or an empty string on success."""
         try:
             context = member_context(self._config)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from host.joining.connection import JoinConnection
 from host.joining.messages import Admitted, Joined, LetIn, Machine, Running
-from host.joining.remote_side import RemoteSide
+from host.joining.remote_side import RemoteAdmission
 from host.joining.visit import NEXT_S
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
 
-class RemoteVisit:
+class RemoteJoinSession:
     """One join attempt by a remote node. The cluster is changed only in the last step, so no rollback is needed."""
 
-    def __init__(self, cluster: RemoteSide, visitor: JoinConnection, machine: Machine) -> None:
+    def __init__(self, cluster: RemoteAdmission, visitor: JoinConnection, machine: Machine) -> None:
         self._cluster = cluster
         self._visitor = visitor
         self._machine = machine
@@ -30,7 +30,7 @@ class RemoteVisit:
         self._visitor.answer(Joined())
 
     def _expect(self, kind: type) -> None:
-        heard = self._visitor.hear(NEXT_S)
+        heard = self._visitor.receive(NEXT_S)
         if not isinstance(heard, kind):
             raise Failure(
                 exit_codes.PROTOCOL,

@@ -56,18 +56,18 @@ def _heartbeat(action: str) -> list[str]:
 
 def has_unit(unit: str = UNIT) -> bool:
     """Return whether systemd is running and has the given unit."""
-    return SYSTEMD.is_dir() and _done(["systemctl", "cat", unit]).returncode == 0
+    return SYSTEMD.is_dir() and _run(["systemctl", "cat", unit]).returncode == 0
 
 
 def run_program(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> str:
     """Run a command with `given` as its input, and return its output. Raises Failure with the error output."""
-    done = _done(command, given, seconds)
+    done = _run(command, given, seconds)
     if done.returncode:
         raise Failure(exit_codes.ERROR, f"'{' '.join(command)}' failed", tuple(done.stderr.splitlines()))
     return done.stdout
 
 
-def _done(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
+def _run(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
     try:
         return subprocess.run(command, input=given, capture_output=True, text=True, timeout=seconds, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:

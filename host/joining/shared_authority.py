@@ -11,10 +11,10 @@ from crmd.remote_access.machines import DIRECTORY, MEMBER
 from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.modes import make_directory
-from manage.actions.other_nodes import put_file, run_on, why
+from manage.actions.other_nodes import command_error_text, put_file, run_on
 from manage.actions.remote_machines import provide_authority
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 _FILES = {CA_KEY: 0o600, CA: 0o644, MEMBER: 0o600}
 """The files and their modes, in the order of writing. A node that has the last file has all of them."""
@@ -45,14 +45,14 @@ def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding
     return list(compare(config, members))
 
 
-def give_all(config: Path, members: Sequence[str], files: dict[str, bytes]) -> dict[str, str]:
+def replace_on_all_members(config: Path, members: Sequence[str], files: dict[str, bytes]) -> dict[str, str]:
     """Replace the CA files on all members. Return an error message for each member that failed. Raises Failure."""
     directory, troubles = config / DIRECTORY, dict[str, str]()
     for name, mode in _FILES.items():
-        write_whole(directory / name, files[name], mode)
+        write_atomically(directory / name, files[name], mode)
         others = [member for member in _others(members) if member not in troubles]
         given = put_file(others, str(directory / name), files[name], mode, _TIMEOUT_S)
-        troubles |= {ran.node: why(ran) for ran in given if ran.code}
+        troubles |= {ran.node: command_error_text(ran) for ran in given if ran.code}
     return troubles
 
 
@@ -69,7 +69,7 @@ def fetch(config: Path, members: Sequence[str]) -> bool:
         else:
             make_directory(directory, 0o755)
             for name, content in files.items():
-                write_whole(directory / name, content, _FILES[name])
+                write_atomically(directory / name, content, _FILES[name])
             return True
     return False
 
@@ -78,15 +78,15 @@ def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
     """Report the members whose CA is missing or differs from this node's. Raises Failure."""
     directory, here = config / DIRECTORY, os.uname().nodename
     if not (directory / MEMBER).exists():
-        yield Finding(f"{here} has no certificate for remote nodes", _by_hand(directory, here))
+        yield Finding(f"{here} has no certificate for remote nodes", _copy_advice(directory, here))
         return
     own = _read(directory / CA).decode(errors="replace")
     for ran in run_on(_others(members), _show(directory, CA), _TIMEOUT_S):
         if ran.code == _ABSENT:
-            yield Finding(f"{ran.node} has no certificate for remote nodes", _by_hand(directory, ran.node))
+            yield Finding(f"{ran.node} has no certificate for remote nodes", _copy_advice(directory, ran.node))
         elif ran.code:
-            text = f"cannot check whether {ran.node} has the certificate for remote nodes ({why(ran)})"
-            yield Finding(text, _by_hand(directory, ran.node))
+            text = f"cannot check whether {ran.node} has the certificate for remote nodes ({command_error_text(ran)})"
+            yield Finding(text, _copy_advice(directory, ran.node))
         elif ran.out != own:
             text = f"{ran.node} and {here} have different certificates for remote nodes"
             yield Finding(
@@ -96,7 +96,7 @@ def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
             )
 
 
-def _by_hand(directory: Path, node: str) -> str:
+def _copy_advice(directory: Path, node: str) -> str:
     return f"run 'scp -rp {directory} root@{node}:{directory.parent}/' on a member that has the certificate"
 
 

@@ -17,7 +17,7 @@ _CHECK_BYTES = 2
 _GROUP = 8
 
 
-class NoToken(ValueError):
+class InvalidToken(ValueError):
     """The text is not a valid join token."""
 
 
@@ -40,19 +40,21 @@ class JoinToken(Struct, frozen=True):
 
     @classmethod
     def parse(cls, text: str) -> JoinToken:
-        """Parse a token that a user entered. Raises `NoToken`."""
+        """Parse a token that a user entered. Raises `InvalidToken`."""
         letters = "".join(text.split()).replace("-", "").upper().replace("0", "O").replace("1", "L")
         size = FINGERPRINT_BYTES + SECRET_BYTES
         wanted = (size + _CHECK_BYTES) * 8 // 5
         if len(letters) != wanted:
-            raise NoToken(f"it has {len(letters)} letters and digits, but a token from 'crm cluster add' has {wanted}")
+            raise InvalidToken(
+                f"it has {len(letters)} letters and digits, but a token from 'crm cluster add' has {wanted}"
+            )
         try:
             whole = base64.b32decode(letters)
         except ValueError:
-            raise NoToken("it contains invalid characters; expected letters and the digits 2 to 7") from None
+            raise InvalidToken("it contains invalid characters; expected letters and the digits 2 to 7") from None
         content = whole[:size]
         if whole[size:] != _check(content):
-            raise NoToken("its checksum is wrong. Compare it with the output of 'crm cluster add'")
+            raise InvalidToken("its checksum is wrong. Compare it with the output of 'crm cluster add'")
         return cls(content[:FINGERPRINT_BYTES], content[FINGERPRINT_BYTES:])
 
 

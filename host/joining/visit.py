@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable
 
-from host.joining.cluster_side import ClusterSide
+from host.joining.cluster_side import MemberAdmission
 from host.joining.connection import JoinConnection
 from host.joining.membership_lock import MembershipLock, pause
 from host.joining.messages import (
@@ -32,15 +32,15 @@ MEMBER_S = 90.0
 """How long a started node may take to become a member."""
 SILENT_WAIT_S = 40.0
 """How long a machine that does not understand `Busy` is kept waiting. It gives up after 60 seconds."""
-_LOOK_S = 0.2
+_POLL_S = 0.2
 
 
-class Visit:
+class JoinSession:
     """One join attempt by a machine that has presented a valid token."""
 
     def __init__(
         self,
-        cluster: ClusterSide,
+        cluster: MemberAdmission,
         visitor: JoinConnection,
         machine: Machine,
         admit: Callable[[], None],
@@ -64,7 +64,7 @@ class Visit:
         welcome = self._cluster.welcome(self._machine, marker)
         self._visitor.answer(welcome)
         while not self.is_member:
-            match self._visitor.hear(NEXT_S):
+            match self._visitor.receive(NEXT_S):
                 case TryPaths(addresses):
                     self._visitor.answer(self._try_paths(welcome.links, addresses, marker))
                 case LetIn(addresses, replaces, force):
@@ -87,7 +87,7 @@ class Visit:
             pause()
             if self._machine.can_wait:
                 self._visitor.answer(Busy(holder))
-                if not isinstance(self._visitor.hear(NEXT_S), Knock):
+                if not isinstance(self._visitor.receive(NEXT_S), Knock):
                     raise ValueError("expected another Knock message")
             elif time.monotonic() >= until:
                 raise Failure(exit_codes.TRY_AGAIN, f"{holder} is in progress: try again when it has finished")
@@ -121,7 +121,7 @@ class Visit:
         while not self._cluster.is_member(name):
             if time.monotonic() > until:
                 raise Failure(exit_codes.TIMEOUT, f"{name} has not become a member within {MEMBER_S:.0f} s")
-            if self._visitor.has_left(_LOOK_S):
+            if self._visitor.has_left(_POLL_S):
                 raise ConnectionError("the joining node closed the connection")
         self._cluster.give_vote(name)
         self.is_member = True

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from heartbeat.addresses import without_zone
-from heartbeat.network.interfaces import family_of, socket_address, uncut
+from heartbeat.network.interfaces import family_of, socket_address, without_fragmentation
 from host.joining.messages import Finding
 from host.joining.paths import headers_bytes
 from ipc.echo import EchoSocket
@@ -34,7 +34,7 @@ class AddressPair(Struct, frozen=True):
 
 def about_packets(ways: Sequence[AddressPair]) -> Iterator[Finding]:
     """Report the paths that deliver small packets but drop MTU-sized ones. Paths that deliver nothing are ignored."""
-    heard = _ask(ways) if ways else []
+    heard = _ping_all(ways) if ways else []
     for way, sizes in zip(ways, heard, strict=True):
         if sizes == _SMALL:
             other = f"{way.name} ({without_zone(way.other)})"
@@ -44,29 +44,29 @@ def about_packets(ways: Sequence[AddressPair]) -> Iterator[Finding]:
             )
 
 
-def _ask(ways: Sequence[AddressPair]) -> list[int]:
+def _ping_all(ways: Sequence[AddressPair]) -> list[int]:
     """Ping each path with small and large packets, and return a bit mask of the sizes that were answered."""
     heard = [0] * len(ways)
     with contextlib.ExitStack() as stack:
         families = {family_of(way.other) for way in ways}
         echoes = {family: stack.enter_context(contextlib.closing(EchoSocket(family))) for family in families}
         for echo in echoes.values():
-            stack.enter_context(uncut(echo.socket))
+            stack.enter_context(without_fragmentation(echo.socket))
         until = time.monotonic() + PATIENCE_S
         while time.monotonic() < until and any(sizes != _BOTH for sizes in heard):
             for number, way in enumerate(ways):
                 for size, length in ((_SMALL, 0), (_WHOLE, way.mtu - headers_bytes(way.other))):
-                    echoes[family_of(way.other)].ask(number << 2 | size, socket_address(way.other, 0), length)
-            _hear(list(echoes.values()), heard)
+                    echoes[family_of(way.other)].send_request(number << 2 | size, socket_address(way.other, 0), length)
+            _receive_replies(list(echoes.values()), heard)
     return heard
 
 
-def _hear(echoes: Sequence[EchoSocket], heard: list[int]) -> None:
+def _receive_replies(echoes: Sequence[EchoSocket], heard: list[int]) -> None:
     """Record echo replies in `heard` until the next round is due."""
     by_socket = {echo.socket: echo for echo in echoes}
     until = time.monotonic() + _EVERY_S
     while (left := until - time.monotonic()) > 0:
         for ready in select.select(list(by_socket), [], [], left)[0]:
             with contextlib.suppress(OSError):
-                if (answer := by_socket[ready].hear()) is not None and answer[1] >> 2 < len(heard):
+                if (answer := by_socket[ready].receive_reply()) is not None and answer[1] >> 2 < len(heard):
                     heard[answer[1] >> 2] |= answer[1] & _BOTH

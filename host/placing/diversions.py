@@ -13,7 +13,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from host.placing.errors import PlacingError
+from host.placing.errors import InstallError
 from ipc.whole_files import replace_file
 
 PACKAGE = "pacekeeper"
@@ -75,5 +75,5 @@ class Diversions:
         words = [_PROGRAM, "--root", str(self._root), "--package", PACKAGE, *arguments]
         done = subprocess.run(["env", "LC_ALL=C.UTF-8", *words], capture_output=True, text=True, check=False)
         if done.returncode:
-            raise PlacingError(f"'{' '.join(words)}' failed: {done.stderr.strip()}")
+            raise InstallError(f"'{' '.join(words)}' failed: {done.stderr.strip()}")
         return done.stdout

@@ -6,7 +6,7 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 
-class PlacingError(Failure):
+class InstallError(Failure):
     """An installation step failed. The message gives the cause and, if possible, the fix."""
 
     def __init__(self, text: str) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from host.placing.diversions import PACKAGE, Diversions
-from host.placing.names import begun, below, locked, restore
+from host.placing.names import below, locked, restore, temporary_path
 from ipc.whole_files import replace_file
 
 _OURS = b"#!/bin/sh\n# Written by Pacekeeper: "
@@ -24,7 +24,7 @@ def aside(program: Path) -> Path:
 def place(root: Path, filters: Mapping[Path, str]) -> None:
     """Install wrappers, skipping programs that are missing or diverted by someone else.
 
-    The first line of each wrapper's text completes the marker comment and states its purpose. Raises `PlacingError`.
+    The first line of each wrapper's text completes the marker comment and states its purpose. Raises `InstallError`.
     """
     diversions = Diversions(root)
     with locked(root):
@@ -41,18 +41,18 @@ def place(root: Path, filters: Mapping[Path, str]) -> None:
             if not os.path.lexists(other) and not _is_filter(path):
                 os.link(path, other, follow_symlinks=False)
             if path.read_bytes() != _OURS + text.encode():
-                replace_file(begun(path), _OURS + text.encode(), 0o755)
-                begun(path).replace(path)
+                replace_file(temporary_path(path), _OURS + text.encode(), 0o755)
+                temporary_path(path).replace(path)
 
 
-def take_back(root: Path, programs: Collection[Path]) -> None:
-    """Remove the wrappers and restore the original programs that are still installed. Raises `PlacingError`."""
+def remove(root: Path, programs: Collection[Path]) -> None:
+    """Remove the wrappers and restore the original programs that are still installed. Raises `InstallError`."""
     diversions = Diversions(root)
     with locked(root):
         for program, diversion in diversions.listed().items():
             if program in programs and diversion.package == PACKAGE:
                 path = below(root, program)
-                begun(path).unlink(missing_ok=True)
+                temporary_path(path).unlink(missing_ok=True)
                 _drop_outdated(diversions, path)
                 restore(path, below(root, diversion.aside))
                 if _is_filter(path):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import schemas
 from cib.tree.schema_versions import NONE, schema_names
-from cib.tree.xml import Element, parse_own, serialise
+from cib.tree.xml import Element, parse_bundled, serialise
 
 RESULT = "api/api-result.rng"
 """The schema of the tools' XML output."""
@@ -21,17 +21,17 @@ def write(directory: Path) -> None:
     for name in schema_names():
         if name != NONE:
             file = schemas.file_of(name)
-            (directory / file).write_bytes(whole(file))
+            (directory / file).write_bytes(flattened(file))
 
 
-def whole(name: str) -> bytes:
+def flattened(name: str) -> bytes:
     """Return a schema with its includes expanded."""
-    return serialise(_without_includes(parse_own(schemas.read(name))))
+    return serialise(_without_includes(parse_bundled(schemas.read(name))))
 
 
 def _without_includes(grammar: Element) -> Element:
     for include in grammar.findall("include"):
-        included = _without_includes(parse_own(schemas.read(include.get("href", ""))))
+        included = _without_includes(parse_bundled(schemas.read(include.get("href", ""))))
         said = {_key(part): part for part in include if part.tag in _PARTS}
         parts = [said.pop(_key(part), part) for part in included if part.tag in _PARTS]
         for part in [*parts, *said.values()]:

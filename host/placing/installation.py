@@ -29,7 +29,7 @@ def programs() -> dict[Path, Path]:
     directory = directory_of_programs()
     places = {name: DAEMONS_PLACES if name in DAEMONS else (PROGRAMS,) for name in COMMANDS}
     found = {place / name: directory / name for name in COMMANDS for place in places[name]}
-    shared = _lasting(Path(sys.prefix)) / SHARED
+    shared = _version_independent(Path(sys.prefix)) / SHARED
     found[GRAMMARS / RESULT] = _grammars() / RESULT
     found |= {PAGES / page.name: page for page in sorted((shared / "man/man8").glob("*.8.gz"))}
     return found | {COMPLETION: shared / "bash-completion/completions/crm"}
@@ -41,7 +41,7 @@ def grammars() -> dict[Path, Path]:
 
 
 def _grammars() -> Path:
-    return _lasting(Path(sys.prefix)) / OWN_GRAMMARS
+    return _version_independent(Path(sys.prefix)) / OWN_GRAMMARS
 
 
 def own_program() -> Path:
@@ -51,12 +51,12 @@ def own_program() -> Path:
 
 def interpreter() -> Path:
     """Return the path of this installation's Python interpreter."""
-    return _lasting(Path(sys.executable))
+    return _version_independent(Path(sys.executable))
 
 
 def directory_of_programs() -> Path:
     """Return the directory that contains this installation's commands."""
-    return _lasting(Path(sysconfig.get_path("scripts")))
+    return _version_independent(Path(sysconfig.get_path("scripts")))
 
 
 def package_home() -> Path | None:
@@ -65,7 +65,7 @@ def package_home() -> Path | None:
     return prefix.parent.parent if prefix.parent.name == "versions" else None
 
 
-def _lasting(path: Path) -> Path:
+def _version_independent(path: Path) -> Path:
     """Rewrite a path in a version's own directory to use the `current` link, so that it survives an upgrade."""
     home = package_home()
     return home / "current" / path.relative_to(sys.prefix) if home and path.is_relative_to(sys.prefix) else path

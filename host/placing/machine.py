@@ -19,7 +19,7 @@ from pathlib import Path
 from heartbeat import by_systemd
 from heartbeat.by_systemd import SYSTEMD
 from host.placing import grammars, names, node_unit, package_scripts, pages, pcs_filter, stand_ins
-from host.placing.errors import PlacingError
+from host.placing.errors import InstallError
 from host.placing.installation import OWN_GRAMMARS, SHARED, directory_of_programs, package_home
 from host.placing.system_files import CONSOLE, settings, units, write
 from ipc.directories import NodeDirectories
@@ -37,10 +37,10 @@ _UNITS = Path("/etc/systemd/system")
 def install() -> list[str]:
     """Create everything that is missing, and return messages for the user.
 
-    The cluster is neither started nor enabled. Raises `PlacingError`.
+    The cluster is neither started nor enabled. Raises `InstallError`.
     """
     if os.geteuid() != 0:
-        raise PlacingError("the installation must be run as root")
+        raise InstallError("the installation must be run as root")
     told = []
     home = package_home()
     try:
@@ -51,25 +51,25 @@ def install() -> list[str]:
         _make_accounts()
         for directory, mode in DIRECTORIES.items():
             make_directory(directory, mode)
-        names.offer()
-        node_unit.offer()
-        told += _place_anew()
-        _keep_packages_off()
+        names.link_free_names()
+        node_unit.install_if_free()
+        told += _refresh_names_and_units()
+        _update_wrappers()
         if home is not None:
             remove_unused(home)
     except OSError as error:
-        raise PlacingError(f"{error.filename}: {error.strerror}") from None
-    _tell_systemd()
+        raise InstallError(f"{error.filename}: {error.strerror}") from None
+    _reload_systemd()
     if stand_ins.are_placed():
-        _follow_node()
+        _start_compatibility_units()
     return told
 
 
 def uninstall() -> None:
-    """Undo `install`, but keep the accounts, configuration, state and logs. Raises `PlacingError`."""
-    _give_units_back()
-    package_scripts.take_back()
-    pcs_filter.take_back()
+    """Undo `install`, but keep the accounts, configuration, state and logs. Raises `InstallError`."""
+    _restore_original_units()
+    package_scripts.remove()
+    pcs_filter.remove()
     names.withdraw()
     node_unit.withdraw()
     if package_home() is None:
@@ -78,27 +78,27 @@ def uninstall() -> None:
             if path.parent.suffix == ".d":
                 with suppress(OSError):  # The directory contains other files.
                     path.parent.rmdir()
-    _tell_systemd()
+    _reload_systemd()
 
 
 def claim() -> list[Path]:
     """Point the cluster command names and systemd units at Pacekeeper, and return the diverted paths.
 
-    Corosync keeps its commands and unit if ha.cf selects it as the cluster stack. Raises `PlacingError`.
+    Corosync keeps its commands and unit if ha.cf selects it as the cluster stack. Raises `InstallError`.
     """
     keeps_corosync = _is_on_corosync()
     if stand_ins.are_placed() and keeps_corosync != stand_ins.keep_corosync():
         _end_other_engine()
     aside = names.place(keeps_corosync=keeps_corosync)
     _change_unit(lambda: _place_units(keeps_corosync=keeps_corosync))
-    _follow_node()
+    _start_compatibility_units()
     return aside
 
 
 def claim_unit() -> None:
     """Make the `heartbeat` unit refer to Pacekeeper before the node starts.
 
-    Also update the command names and units if the cluster stack in ha.cf has changed. Raises `PlacingError`.
+    Also update the command names and units if the cluster stack in ha.cf has changed. Raises `InstallError`.
     """
     if stand_ins.are_placed() and _is_on_corosync() != stand_ins.keep_corosync():
         claim()
@@ -108,21 +108,21 @@ def claim_unit() -> None:
 
 def release_unit() -> None:
     """Return the `heartbeat` unit to classic Heartbeat, if that is installed."""
-    _change_unit(node_unit.take_back)
+    _change_unit(node_unit.restore_classic)
 
 
 def release() -> list[Path]:
-    """Return the command names and units to their packages, and return the restored paths. Raises `PlacingError`."""
-    _give_units_back()
-    package_scripts.take_back()
-    pcs_filter.take_back()
-    restored = names.take_back()
+    """Return the command names and units to their packages, and return the restored paths. Raises `InstallError`."""
+    _restore_original_units()
+    package_scripts.remove()
+    pcs_filter.remove()
+    restored = names.restore_originals()
     release_unit()
     return restored
 
 
 def prepare_console() -> None:
-    """Create the web console's account and, for a pip installation, its unit. Raises `PlacingError`."""
+    """Create the web console's account and, for a pip installation, its unit. Raises `InstallError`."""
     try:
         pwd.getpwnam(WEB_USER)
     except KeyError:
@@ -133,8 +133,8 @@ def prepare_console() -> None:
             path = _UNITS / CONSOLE
             write(path, units(_UNITS, directory_of_programs())[path])
     except OSError as error:
-        raise PlacingError(f"{error.filename}: {error.strerror}") from None
-    _tell_systemd()
+        raise InstallError(f"{error.filename}: {error.strerror}") from None
+    _reload_systemd()
 
 
 def _is_on_corosync() -> bool:
@@ -147,17 +147,17 @@ def _is_on_corosync() -> bool:
 
 def _end_other_engine() -> None:
     """Stop the compatibility units before a change of cluster stack redefines the `corosync` unit."""
-    if by_systemd.look().active not in ("", "inactive", "failed"):
-        raise PlacingError(
+    if by_systemd.query_unit().active not in ("", "inactive", "failed"):
+        raise InstallError(
             "the engine in ha.cf differs from the cluster stack that this node is running. Undo the edit, "
             "and use 'crm cluster engine' to change the stack"
         )
-    if SYSTEMD.is_dir() and (active := [name for name in stand_ins.standing() if _is_up(name)]):
+    if SYSTEMD.is_dir() and (active := [name for name in stand_ins.installed_units() if _is_up(name)]):
         _run("systemctl", "stop", *active)
 
 
 def _is_up(unit: str) -> bool:
-    return by_systemd.look(unit).active in ("active", "deactivating")
+    return by_systemd.query_unit(unit).active in ("active", "deactivating")
 
 
 def _place_units(*, keeps_corosync: bool) -> None:
@@ -165,29 +165,29 @@ def _place_units(*, keeps_corosync: bool) -> None:
     stand_ins.place(keeps_corosync=keeps_corosync)
 
 
-def _give_units_back() -> None:
+def _restore_original_units() -> None:
     """Restore the original units. Do this before releasing the names, whose marker keeps Pacemaker from starting."""
     if stand_ins.are_placed():
-        ours = stand_ins.standing()
-        _change_unit(stand_ins.take_back)
+        ours = stand_ins.installed_units()
+        _change_unit(stand_ins.restore_originals)
         # systemd may still list the units as active, although the original daemons are not running.
-        if active := [name for name in ours if by_systemd.look(name).active == "active"]:
+        if active := [name for name in ours if by_systemd.query_unit(name).active == "active"]:
             _run("systemctl", "stop", *active)
 
 
-def _follow_node() -> None:
+def _start_compatibility_units() -> None:
     """Start the compatibility units if the node is running. Errors are ignored, since the node does not need them."""
-    node = by_systemd.look()
+    node = by_systemd.query_unit()
     if node.active == "active" and not node.job:
-        by_systemd.order("--job-mode=fail", "start", *stand_ins.standing())
+        by_systemd.run_systemctl("--job-mode=fail", "start", *stand_ins.installed_units())
 
 
-def _keep_packages_off() -> None:
+def _update_wrappers() -> None:
     """Install the wrappers only where they are needed, because the scripts of every package run through them."""
-    if stand_ins.are_placed() or node_unit.is_mistaken():
+    if stand_ins.are_placed() or node_unit.conflicts_with_package():
         package_scripts.place()
     else:
-        package_scripts.take_back()
+        package_scripts.remove()
     if names.is_placed():
         pcs_filter.place()
 
@@ -195,20 +195,20 @@ def _keep_packages_off() -> None:
 def _change_unit(change: Callable[[], object]) -> None:
     try:
         change()
-        _keep_packages_off()
+        _update_wrappers()
     except OSError as error:
-        raise PlacingError(f"{error.filename}: {error.strerror}") from None
-    _tell_systemd()
+        raise InstallError(f"{error.filename}: {error.strerror}") from None
+    _reload_systemd()
 
 
-def _place_anew() -> list[str]:
+def _refresh_names_and_units() -> list[str]:
     """Update the units and command names after an upgrade. A name conflict gives a warning instead of an error."""
     if names.is_placed():
         keeps_corosync = stand_ins.keep_corosync()
         stand_ins.place(keeps_corosync=keeps_corosync)
         try:
             names.place(beside_others=True, keeps_corosync=keeps_corosync)
-        except PlacingError as error:
+        except InstallError as error:
             return [f"some command names could not be linked to Pacekeeper: {error}"]
     return []
 
@@ -236,7 +236,7 @@ def _make_accounts() -> None:
              "--shell", "/usr/sbin/nologin", USER)  # fmt: skip
 
 
-def _tell_systemd() -> None:
+def _reload_systemd() -> None:
     if SYSTEMD.is_dir():
         _run("systemctl", "daemon-reload")
 
@@ -245,9 +245,9 @@ def _run(*command: str) -> None:
     try:
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     except OSError as error:
-        raise PlacingError(f"cannot run '{' '.join(command)}': {error.strerror}") from None
+        raise InstallError(f"cannot run '{' '.join(command)}': {error.strerror}") from None
     if done.returncode:
-        raise PlacingError(f"'{' '.join(command)}' failed: {done.stderr.strip()}")
+        raise InstallError(f"'{' '.join(command)}' failed: {done.stderr.strip()}")
 
 
 # Old package versions. Each version is installed in `versions/VERSION`, and `current` links to the newest. A running

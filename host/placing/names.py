@@ -1,8 +1,8 @@
 """Links the standard command names, such as `crm_mon`, to Pacekeeper's tools.
 
-Pacemaker and crmsh install the same names. On installation, `offer` links only the unused names, which a later package
-may overwrite. A cluster node needs all of them, so `place` diverts the other packages' files to `NAME.distrib`, and
-`take_back` restores them.
+Pacemaker and crmsh install the same names. On installation, `link_free_names` links only the unused names, which a
+later package may overwrite. A cluster node needs all of them, so `place` diverts the other packages' files to
+`NAME.distrib`, and `restore_originals` restores them.
 
 Every function can be repeated after an interruption. A diversion is registered first and removed last, the original
 file always exists at one of its two paths, and each name is replaced atomically.
@@ -19,7 +19,7 @@ from pathlib import Path
 from crmd import corosync_conf, pacemaker_files
 from host.placing import other_stack
 from host.placing.diversions import PACKAGE, Diversion, Diversions
-from host.placing.errors import PlacingError
+from host.placing.errors import InstallError
 from host.placing.installation import OWN_NAME, PROGRAMS, grammars, own_program, programs
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
@@ -34,13 +34,13 @@ _OF_COROSYNC = "corosync"
 def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: bool = False) -> list[Path]:
     """Link all command names to Pacekeeper, and return the sorted paths whose original files are diverted.
 
-    With `keeps_corosync`, Corosync may be running and keeps its own tools. Raises `PlacingError` before any change if a
+    With `keeps_corosync`, Corosync may be running and keeps its own tools. Raises `InstallError` before any change if a
     name is diverted by someone else, or if Pacemaker or Corosync is running and `beside_others` is false. Errors from
     dpkg or the file system raise it too.
     """
     running = [] if beside_others else other_stack.running()
     if running := [name for name in running if not (keeps_corosync and name.startswith(_OF_COROSYNC))]:
-        raise PlacingError(
+        raise InstallError(
             f"other cluster software is still running on this machine ({', '.join(running)}). Stop it first"
         )
     with locked(root):
@@ -48,7 +48,7 @@ def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: 
         left = {path for path in wanted if keeps_corosync and path.name.startswith(_OF_COROSYNC)}
         wanted = {path: ours for path, ours in wanted.items() if path not in left}
         listed = diversions.listed()
-        _refuse_strangers(root, wanted, diversions, listed)
+        _reject_conflicts(root, wanted, diversions, listed)
         mark = below(root, MARK)
         make_directory(mark.parent, 0o750)
         mark.touch(mode=0o644)
@@ -66,14 +66,14 @@ def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: 
         _fill(root, grammars())
         with suppress(OSError):  # This step is optional. The controller retries it and logs any error.
             if pacemaker_files.take_over(root):
-                pacemaker_files.show(root, below(root, NodeDirectories.from_environment({}).cib))
+                pacemaker_files.update_mirror(root, below(root, NodeDirectories.from_environment({}).cib))
         return sorted(path for path in wanted if os.path.lexists(below(root, _aside(path))))
 
 
-def take_back(root: Path = MACHINE) -> list[Path]:
+def restore_originals(root: Path = MACHINE) -> list[Path]:
     """Restore the other packages' files, and return their sorted paths.
 
-    Names that no other package provides stay linked while Pacekeeper is installed. Raises `PlacingError`.
+    Names that no other package provides stay linked while Pacekeeper is installed. Raises `InstallError`.
     """
     with locked(root):
         restored, diversions, known = [], Diversions(root), programs()
@@ -86,26 +86,26 @@ def take_back(root: Path = MACHINE) -> list[Path]:
                 diversions.remove(path)
         is_offered = _is_ours(below(root, OWN_NAME), own_program())  # If not, no links existed before.
         for path, ours in (programs() | grammars()).items():
-            begun(below(root, path)).unlink(missing_ok=True)
+            temporary_path(below(root, path)).unlink(missing_ok=True)
             if not is_offered:
                 _unlink(below(root, path), ours)
         below(root, MARK).unlink(missing_ok=True)
-        corosync_conf.give_back(root)
-        pacemaker_files.give_back(root)
+        corosync_conf.restore_original(root)
+        pacemaker_files.restore_originals(root)
         return sorted(restored)
 
 
-def offer(root: Path = MACHINE) -> None:
-    """Link the command names that no other package provides. Raises `PlacingError`."""
+def link_free_names(root: Path = MACHINE) -> None:
+    """Link the command names that no other package provides. Raises `InstallError`."""
     with locked(root):
         _fill(root, {OWN_NAME: own_program()} | programs() | grammars())
 
 
 def withdraw(root: Path = MACHINE) -> None:
-    """Remove all command links before Pacekeeper is uninstalled. Raises `PlacingError`."""
+    """Remove all command links before Pacekeeper is uninstalled. Raises `InstallError`."""
     with locked(root):
         _unlink(below(root, OWN_NAME), own_program())
-    take_back(root)
+    restore_originals(root)
 
 
 def is_placed(root: Path = MACHINE) -> bool:
@@ -113,22 +113,22 @@ def is_placed(root: Path = MACHINE) -> bool:
     return below(root, MARK).exists()
 
 
-def _refuse_strangers(
+def _reject_conflicts(
     root: Path, wanted: dict[Path, Path], diversions: Diversions, listed: dict[Path, Diversion]
 ) -> None:
-    """Raise `PlacingError` if any path is occupied by a file that Pacekeeper must not or cannot divert."""
+    """Raise `InstallError` if any path is occupied by a file that Pacekeeper must not or cannot divert."""
     for path, ours in wanted.items():
         found, aside = listed.get(path), _aside(path)
         if found is not None and found.package != PACKAGE:
             whose = f"the package {found.package}" if found.package else "the administrator"
-            raise PlacingError(f"{path} is diverted by {whose}: see 'dpkg-divert --list {path}'")
+            raise InstallError(f"{path} is diverted by {whose}: see 'dpkg-divert --list {path}'")
         if found is None and os.path.lexists(below(root, aside)):
-            raise PlacingError(
+            raise InstallError(
                 f"{aside} already exists and does not belong to a known diversion. Move it elsewhere and try again"
             )
         if not diversions.is_possible and not _is_free(below(root, path), ours):
             way = "remove that package, or install Pacekeeper's RPM"
-            raise PlacingError(f"{path} belongs to another package and cannot be diverted without dpkg: {way}")
+            raise InstallError(f"{path} belongs to another package and cannot be diverted without dpkg: {way}")
 
 
 def _drop_outdated(diversions: Diversions, path: Path, ours: Path) -> None:
@@ -166,7 +166,7 @@ def _link(path: Path, ours: Path) -> None:
     if _is_ours(path, ours):
         return
     path.parent.mkdir(parents=True, exist_ok=True)
-    new = begun(path)
+    new = temporary_path(path)
     new.unlink(missing_ok=True)
     new.symlink_to(ours)
     os.replace(new, path)
@@ -190,7 +190,7 @@ def _is_free(path: Path, ours: Path) -> bool:
     return _is_ours(path, ours) or not path.exists()
 
 
-def begun(path: Path) -> Path:
+def temporary_path(path: Path) -> Path:
     """Return the temporary path that is used to replace `path` atomically."""
     return path.with_name(f".{path.name}.{PACKAGE}")
 
@@ -208,7 +208,7 @@ def below(root: Path, path: Path) -> Path:
 
 @contextmanager
 def locked(root: Path) -> Iterator[None]:
-    """Hold the installation lock, and convert OSError to `PlacingError`."""
+    """Hold the installation lock, and convert OSError to `InstallError`."""
     try:
         directory = os.open(below(root, PROGRAMS), os.O_RDONLY | os.O_DIRECTORY)
         try:
@@ -217,4 +217,4 @@ def locked(root: Path) -> Iterator[None]:
         finally:
             os.close(directory)
     except OSError as error:
-        raise PlacingError(f"{error.filename}: {error.strerror}") from None
+        raise InstallError(f"{error.filename}: {error.strerror}") from None

@@ -19,9 +19,9 @@ _OTHERS_PACKAGE = Path("/var/lib/dpkg/info/heartbeat.list")
 """A file that exists until Debian's heartbeat package is purged."""
 
 
-def offer() -> None:
+def install_if_free() -> None:
     """Update Pacekeeper's unit if it is installed, or install it if no other unit has the name."""
-    if is_in_force():
+    if is_installed():
         place()
     elif not is_shared() and not _PLACE.is_symlink():  # A symbolic link masks the unit.
         _disable(*_OTHERS)
@@ -33,7 +33,7 @@ def place() -> bool:
     return write(_PLACE, unit(UNIT, directory_of_programs()))
 
 
-def take_back() -> None:
+def restore_classic() -> None:
     """Remove Pacekeeper's unit if classic Heartbeat provides one."""
     if is_shared():
         withdraw()
@@ -46,7 +46,7 @@ def withdraw() -> None:
     _PLACE.unlink(missing_ok=True)
 
 
-def is_in_force() -> bool:
+def is_installed() -> bool:
     """Return whether `heartbeat.service` is Pacekeeper's unit."""
     return _PLACE.is_file() and OURS in _PLACE.read_text(encoding="utf-8", errors="replace")
 
@@ -56,9 +56,9 @@ def is_shared() -> bool:
     return any(path.exists() for path in _OTHERS)
 
 
-def is_mistaken() -> bool:
+def conflicts_with_package() -> bool:
     """Return whether the classic heartbeat package's scripts would act on Pacekeeper's unit."""
-    return is_in_force() and (is_shared() or _OTHERS_PACKAGE.exists())
+    return is_installed() and (is_shared() or _OTHERS_PACKAGE.exists())
 
 
 def _disable(*files: Path) -> None:

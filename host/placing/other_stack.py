@@ -13,17 +13,17 @@ _DAEMONS = ("corosync", "pacemaker")
 
 def running() -> list[str]:
     """Return the sorted names of the running Pacemaker and Corosync daemons, excluding those in containers."""
-    root = _place("/proc/self/root")
+    root = _file_identity("/proc/self/root")
     found = set()
     for entry in Path("/proc").iterdir():
-        if not entry.name.isdecimal() or is_call_of_ours(entry):
+        if not entry.name.isdecimal() or is_pacekeeper_tool(entry):
             continue
-        if (name := _name(entry)).startswith(_DAEMONS) and _place(f"{entry}/root") == root:
+        if (name := _name(entry)).startswith(_DAEMONS) and _file_identity(f"{entry}/root") == root:
             found.add(name)
     return sorted(found)
 
 
-def is_call_of_ours(process: Path) -> bool:
+def is_pacekeeper_tool(process: Path) -> bool:
     """Return whether a process with a daemon's name is really a Pacekeeper tool.
 
     `process` is its directory in /proc.
@@ -42,7 +42,7 @@ def _name(process: Path) -> str:
         return ""
 
 
-def _place(path: str) -> tuple[int, int] | None:
+def _file_identity(path: str) -> tuple[int, int] | None:
     try:
         found = os.stat(path)
     except OSError:

@@ -50,13 +50,13 @@ _UNITS = Path("/etc/systemd/system")
 
 
 def place(root: Path = MACHINE) -> None:
-    """Install the wrappers, except for programs that someone else has diverted. Raises `PlacingError`."""
+    """Install the wrappers, except for programs that someone else has diverted. Raises `InstallError`."""
     units = below(root, _UNITS)
     filters.place(
         root, {each: _FILTER.format(program=below(root, filters.aside(each)), units=units) for each in PROGRAMS}
     )
 
 
-def take_back(root: Path = MACHINE) -> None:
-    """Remove the wrappers and restore the original programs. Raises `PlacingError`."""
-    filters.take_back(root, PROGRAMS)
+def remove(root: Path = MACHINE) -> None:
+    """Remove the wrappers and restore the original programs. Raises `InstallError`."""
+    filters.remove(root, PROGRAMS)

@@ -42,10 +42,10 @@ exit 1
 
 
 def place(root: Path = MACHINE) -> None:
-    """Install the wrapper if pcs is installed. Raises `PlacingError`."""
+    """Install the wrapper if pcs is installed. Raises `InstallError`."""
     filters.place(root, {PROGRAM: _FILTER.format(program=below(root, filters.aside(PROGRAM)))})
 
 
-def take_back(root: Path = MACHINE) -> None:
-    """Remove the wrapper and restore the original pcs. Raises `PlacingError`."""
-    filters.take_back(root, (PROGRAM,))
+def remove(root: Path = MACHINE) -> None:
+    """Remove the wrapper and restore the original pcs. Raises `InstallError`."""
+    filters.remove(root, (PROGRAM,))

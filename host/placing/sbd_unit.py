@@ -6,7 +6,7 @@ from pathlib import Path
 
 from heartbeat import by_systemd
 from heartbeat.messages import Engine
-from host.placing.errors import PlacingError
+from host.placing.errors import InstallError
 from host.placing.system_files import write
 
 DROP_IN = Path("/etc/systemd/system/sbd.service.d/heartbeat.conf")
@@ -27,8 +27,8 @@ REQUIRED = ["add-requires", "heartbeat.service", "sbd.service"]
 """The systemctl arguments that make the node's unit require sbd."""
 
 
-def tie(engine: Engine) -> None:
-    """Make the node require sbd, with the stop behaviour that its stack needs. Raises `PlacingError` and OSError."""
+def bind_to_node(engine: Engine) -> None:
+    """Make the node require sbd, with the stop behaviour that its stack needs. Raises `InstallError` and OSError."""
     write(DROP_IN, TEXTS[engine])
-    if refusal := by_systemd.order(*REQUIRED):
-        raise PlacingError(f"'systemctl {' '.join(REQUIRED)}' failed: {refusal}")
+    if refusal := by_systemd.run_systemctl(*REQUIRED):
+        raise InstallError(f"'systemctl {' '.join(REQUIRED)}' failed: {refusal}")

@@ -71,7 +71,7 @@ StartLimitIntervalSec=0
 [Install]
 WantedBy=multi-user.target
 """
-_LAST_WORD = f"""\
+_RESET_COMMANDS = f"""\
 {_OURS}# Clear the commands from other drop-ins, which were intended for the original daemon.
 [Service]
 ExecCondition=
@@ -98,8 +98,8 @@ After=corosync.service sbd.service
 _FILES = {
     PACEMAKER: _PACEMAKER,
     COROSYNC: _COROSYNC,
-    f"{PACEMAKER}.d/zz-pacekeeper.conf": _LAST_WORD + _OF_PACEMAKER,
-    f"{COROSYNC}.d/zz-pacekeeper.conf": _LAST_WORD + _OF_COROSYNC,
+    f"{PACEMAKER}.d/zz-pacekeeper.conf": _RESET_COMMANDS + _OF_PACEMAKER,
+    f"{COROSYNC}.d/zz-pacekeeper.conf": _RESET_COMMANDS + _OF_COROSYNC,
     "heartbeat.service.d/pacemaker.conf": _FOLLOWED,
     ON_COROSYNC: _ON_COROSYNC,
 }
@@ -134,7 +134,7 @@ def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
         _remove(root, name)
 
 
-def take_back(root: Path = Path("/")) -> None:
+def restore_originals(root: Path = Path("/")) -> None:
     """Restore the original Pacemaker and Corosync units and their enabled state. It is idempotent. Raises OSError."""
     noted = below(root, ENABLED)
     if not noted.exists():
@@ -156,7 +156,7 @@ def keep_corosync(root: Path = Path("/")) -> bool:
     return _is_ours(below(root, UNITS / ON_COROSYNC))
 
 
-def standing(root: Path = Path("/")) -> tuple[str, ...]:
+def installed_units(root: Path = Path("/")) -> tuple[str, ...]:
     """Return the names of the installed compatibility units."""
     return tuple(name for name in NAMES if _is_ours(below(root, UNITS / name)))
 

@@ -133,7 +133,7 @@ def units(directory: Path, programs: Path) -> dict[Path, str]:
     return {
         directory / "pacemaker.service.d/pacekeeper.conf": _PACEMAKER,
         directory / "heartbeat-arbiter.service": unit("heartbeat-arbiter.service", programs),
-        directory / REMOTE: _of_remote_node(programs),
+        directory / REMOTE: _remoted_unit(programs),
         directory / REOPEN_LOGS: _REOPEN_LOGS.format(programs=programs),
         directory / CONSOLE: _CONSOLE.format(programs=programs, options=CONSOLE_OPTIONS),
         directory.with_name("system-generators") / "pacekeeper": _DEPENDENCIES,
@@ -146,7 +146,7 @@ def unit(name: str, programs: Path) -> str:
     return text.replace(_ANY, f"{programs}/heartbeat")
 
 
-def _of_remote_node(programs: Path) -> str:
+def _remoted_unit(programs: Path) -> str:
     text = (Path(remoted.__file__).parent / REMOTE).read_text(encoding="utf-8")
     return text.replace("/usr/bin/env ", f"{programs}/")
 

@@ -22,12 +22,12 @@ SCRIPT_OF_PACKAGE = "[/]dpkg/info/(pacemaker|corosync)[.]|[/]rpm-tmp[.]"
 """A `pgrep -f` pattern for package scripts, some of which call systemctl directly and bypass the wrappers."""
 _SBD = "sbd.service"
 _ORDERED_BY = Path("/run/pacekeeper/stand-ins-stopped-by")
-"""Holds the PID of the last `node_ends` hook that requested a stop, since systemd does not record a job's origin."""
+"""Holds the PID of the last `on_node_stop` hook that requested a stop, since systemd does not record a job's origin."""
 _FOLLOWS_S_MAX = 20.0
 _MORE_TIME_S = 60.0
 
 
-def order_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
+def action_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
     """Return the action that a job of the `pacemaker` unit requires for the node: `stop`, `restart` or an empty string.
 
     Starting the node turns a stop job of `pacemaker` into a start. If both jobs exist, the stop is therefore the later
@@ -50,17 +50,17 @@ def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool, on_corosync: b
     return PACEMAKER if on_corosync or (sbd_runs and not ended_well) else COROSYNC
 
 
-def pacemaker_ends() -> str:
+def on_pacemaker_stop() -> str:
     """Forward a stop or restart of `pacemaker` to the node and wait for it to stop. Return systemd's error, if any."""
-    node = by_systemd.look()  # Query the node first, so that the next query reflects any new start.
-    asked = by_systemd.look(PACEMAKER).job
+    node = by_systemd.query_unit()  # Query the node first, so that the next query reflects any new start.
+    asked = by_systemd.query_unit(PACEMAKER).job
     if asked not in ("stop", "restart") or (asked == "stop" and _is_followed(node, _ordered_by())):
         return ""
     refusal = _pass_on(asked, node)
 
     def goes_on(node: Unit) -> bool:
         nonlocal asked, refusal
-        if asked == "restart" and by_systemd.look(PACEMAKER).job == "stop":  # The hook is not run again.
+        if asked == "restart" and by_systemd.query_unit(PACEMAKER).job == "stop":  # The hook is not run again.
             asked, refusal = "stop", _pass_on("stop", node)
         return _is_still_stopping(node)
 
@@ -69,24 +69,24 @@ def pacemaker_ends() -> str:
 
 
 def _pass_on(asked: str, node: Unit) -> str:
-    order = order_for_node(asked, node, ordered_by=_ordered_by())
-    return by_systemd.order("--no-block", order, UNIT) if order and not _is_by_package() else ""
+    order = action_for_node(asked, node, ordered_by=_ordered_by())
+    return by_systemd.run_systemctl("--no-block", order, UNIT) if order and not _is_by_package() else ""
 
 
-def node_ends(*, ended_well: bool) -> str:
+def on_node_stop(*, ended_well: bool) -> str:
     """Stop the compatibility units after the node has exited, and return systemd's error, if any.
 
     Wait for `pacemaker` to stop, so that its hook cannot find and stop a newly started node.
     """
-    sbd_runs = by_systemd.look(_SBD).active == "active"
-    has_job = bool(by_systemd.look(PACEMAKER).job)  # If so, its hook is waiting for this one.
+    sbd_runs = by_systemd.query_unit(_SBD).active == "active"
+    has_job = bool(by_systemd.query_unit(PACEMAKER).job)  # If so, its hook is waiting for this one.
     on_corosync = Path("/etc/systemd/system", ON_COROSYNC).exists()
-    unit = unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs, on_corosync=on_corosync)
+    unit = unit_to_stop(by_systemd.query_unit(), ended_well=ended_well, sbd_runs=sbd_runs, on_corosync=on_corosync)
     if not unit:
         return ""
     with contextlib.suppress(OSError):
         _ORDERED_BY.write_text(str(os.getpid()))
-    refusal = by_systemd.order("--no-block", "--job-mode=fail", "stop", unit)
+    refusal = by_systemd.run_systemctl("--no-block", "--job-mode=fail", "stop", unit)
     if not has_job:
         by_systemd.wait_while(lambda pacemaker: pacemaker.job == "stop", PACEMAKER, seconds=_FOLLOWS_S_MAX)
     return refusal
@@ -109,7 +109,7 @@ def _ordered_by() -> int:
 
 def _is_still_stopping(node: Unit) -> bool:
     if node.active == "deactivating":  # The node's own timeouts apply.
-        by_systemd.ask_for_time(_MORE_TIME_S)
+        by_systemd.extend_timeout(_MORE_TIME_S)
     return node.is_stopping or not node.active
 
 

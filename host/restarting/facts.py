@@ -17,7 +17,7 @@ from heartbeat.file_changes import FilesTaken
 from host.restarting.risks import ClusterFacts, rings_in
 from ipc.directories import NodeDirectories
 from manage.backend import LiveBackend
-from manage.drill.votes import Votes, of_corosync
+from manage.drill.votes import Votes, corosync_votes
 
 
 def member_trials(client: Client) -> dict[str, FilesTaken]:
@@ -42,7 +42,7 @@ def gather(client: Client) -> ClusterFacts:
     names = tuple(name for name, _ in state.node_ids)
     try:
         conf = parse(ring_files.read_conf(ring_files.CONF))
-        votes, waits = of_corosync(conf, state.node_ids), read_quorum(conf).wait_for_all
+        votes, waits = corosync_votes(conf, state.node_ids), read_quorum(conf).wait_for_all
     except (OSError, BadConf):
         return replace(facts, voters=names, wait_for_all=True)
     if any(ring.device != "votes" for ring in rings_in(trials).values()):
@@ -56,7 +56,7 @@ def corosync_start_errors(node: str) -> list[str]:
         text = ring_files.read_conf(ring_files.CONF)
         root = parse(text)
         check_file(root, node)
-        errors = [*read_quorum(root).startup_errors, *ring_files.objections(encoded(text))]
+        errors = [*read_quorum(root).startup_errors, *ring_files.validation_errors(encoded(text))]
     except BadConf as error:
         errors = [error.at(ring_files.CONF)]
     except (OSError, RingUnusable) as error:

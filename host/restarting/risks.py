@@ -65,14 +65,14 @@ def _quorum_risks(facts: ClusterFacts, voting: set[str], nodes: set[str]) -> Ite
     staying = [name for name in voters if name in voting - nodes]
     absent = ", ".join(name for name in voters if name not in voting | nodes)
     if staying:
-        if voting & nodes and not facts.votes.suffice(staying, voting, voters):
+        if voting & nodes and not facts.votes.has_quorum(staying, voting, voters):
             offline = ", ".join(name for name in voters if name not in voting)
             advice = f"start {offline} first" if offline else "restart fewer nodes at a time, or add a quorum device"
             yield f"{', '.join(staying)} would lose quorum during the restart: {advice}"
     elif absent:
         returning = [name for name in voters if name in nodes]
         fresh = replace(facts.votes, shrinks=False, tie_breakers=())  # these rules keep quorum, but never grant it
-        if facts.wait_for_all or not fresh.suffice(returning, voters, voters):
+        if facts.wait_for_all or not fresh.has_quorum(returning, voters, voters):
             why = " (wait_for_all)" if facts.wait_for_all else ""
             yield f"there would be no quorum after the restart{why}, and no service would run: start {absent} first"
 

@@ -18,7 +18,7 @@ from lab.simulator.promises.resources import ResourceWatch
 from lab.simulator.world import BOOT_OFFSET_MS, World
 from lrmd.messages import inner_name
 from manage.drill.random_messages import Event, Finding, Kind
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from pengine.vocabulary import CLONE
 
 if TYPE_CHECKING:
@@ -363,4 +363,4 @@ class DrilledOnCorosync(DrilledCluster, CorosyncCluster):
 
 
 def _time(milliseconds: int) -> str:
-    return in_words(round(milliseconds / 1000, 1))
+    return human_duration(round(milliseconds / 1000, 1))

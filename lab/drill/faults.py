@@ -15,7 +15,7 @@ from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Weather
 from lab.simulator.process import SimulatedProcess
 from lab.simulator.third_party import ARBITER, ROUTER
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 
 NOTICED_WITHIN_MS = 900_000
 """A resource whose monitor interval is longer than this is never chosen to fail."""
@@ -148,7 +148,7 @@ class Faults:
         limit_ms = scenario.corosync.token_ms if scenario.corosync else scenario.deadtime_ms - scenario.keepalive_ms
         machine.pause()
         self._cluster.world.after(limit_ms // 2, machine.resume)
-        return Fault(f"{machine.name} stalls for {in_words(round(limit_ms / 2000, 1))}")
+        return Fault(f"{machine.name} stalls for {human_duration(round(limit_ms / 2000, 1))}")
 
     def standby(self, name: str = "") -> Fault | None:
         """Put the named node, or a random member, in standby."""

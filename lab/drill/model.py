@@ -10,7 +10,7 @@ from lxml import etree
 from cib import configuration
 from cib.document import Document
 from cib.tree.xml import Element
-from cib.upgrade.present_form import in_present_form
+from cib.upgrade.present_form import upgrade_with_status
 from cib.values.attribute_names import base_name, promotion_score_name
 from cib.values.scalars import boolean_or, leading_integer, score_or
 from crmd.incidents.starts import newest
@@ -18,10 +18,10 @@ from crmd.recorded.fencing_link import devices_of
 from lab.drill.messaging import NothingToPlay, scenario_of, unplayed_settings
 from lab.drill.needs import Need, needs_of
 from lrmd.messages import inner_name
-from manage.drill.evidence import in_status
-from manage.drill.forecast import some
+from manage.drill.evidence import operations_in_status
+from manage.drill.forecast import abbreviated_list
 from manage.drill.random_messages import Request
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.resting.components import Components
 from pengine.run.working import Cluster, Resource
 from pengine.status.cluster import read_cluster
@@ -47,13 +47,15 @@ class ClusterModel:
         self.now = request.now
         self.left_out: list[str] = []
         given = Document.from_bytes(request.cib)
-        self._times = {key: each.took_ms for key, each in newest([*in_status(given), *request.operations]).items()}
+        self._times = {
+            key: each.took_ms for key, each in newest([*operations_in_status(given), *request.operations]).items()
+        }
         self._longest: dict[tuple[str, str], int] = {}
         for (name, _, task), took_ms in self._times.items():
             self._longest[name, task] = max(took_ms, self._longest.get((name, task), 0))
         self.fencings_ms = request.fencings_ms
 
-        root = in_present_form(given.copy().root).root
+        root = upgrade_with_status(given.copy().root).root
         self._manage_everything(root)
         self._settle_tickets(root)
         document = Document.from_bytes(etree.tostring(root))
@@ -98,7 +100,7 @@ class ClusterModel:
 
     def read(self, document: Document) -> Cluster:
         """Unpack a CIB into the scheduler's cluster model."""
-        return read_cluster(unpack(document, zone_here(), as_run=True), self.now)
+        return read_cluster(unpack(document, process_zone(), as_run=True), self.now)
 
     def took_ms(self, name: str, node: str, task: str) -> int | None:
         """Return an operation's last duration on the node, otherwise on the slowest node, or None if it never ran."""
@@ -113,7 +115,7 @@ class ClusterModel:
     def tied_to(self, name: str) -> str:
         """Return a name that is shared by all resources that constraints connect to this one."""
         part = self.primitives.get(name)
-        component = self._components.of(part.outermost().id if part is not None else name)
+        component = self._components.containing(part.outermost().id if part is not None else name)
         return component.name if component is not None else name
 
     def _manage_everything(self, root: Element) -> None:
@@ -131,7 +133,7 @@ class ClusterModel:
         granted = {each.get("id", "") for each in states if boolean_or(each.get("granted"), default=False)}
         constraints = root.findall("configuration/constraints/rsc_ticket")
         if tickets := sorted({each.get("ticket", "") for each in constraints}):
-            self.left_out.append(f"other sites: the tickets {some(tickets)} keep their current state")
+            self.left_out.append(f"other sites: the tickets {abbreviated_list(tickets)} keep their current state")
         for each in constraints:
             if each.get("ticket") in granted and (parent := each.getparent()) is not None:
                 parent.remove(each)
@@ -153,8 +155,8 @@ class ClusterModel:
                 self.unjudged.update(each for each in self.primitives if not tied or self.tied_to(each) in tied)
         if unknown:
             self.left_out.append(
-                f"changes to the node attributes {some(unknown)}: they keep their current values, so "
-                f"downtime of {some(sorted(self.unjudged))} is not reported"
+                f"changes to the node attributes {abbreviated_list(unknown)}: they keep their current values, so "
+                f"downtime of {abbreviated_list(sorted(self.unjudged))} is not reported"
             )
         for node in cluster.nodes:
             rows = (each for each in _in_status(root, node.name) if each.get("name") in unknown)
@@ -167,15 +169,15 @@ class ClusterModel:
         seen = (
             f"observed operation durations for {len(self.primitives) - len(unseen)} of {len(self.primitives)} resources"
         )
-        return seen + (f"; about one second is assumed for {some(unseen)}" if unseen else "")
+        return seen + (f"; about one second is assumed for {abbreviated_list(unseen)}" if unseen else "")
 
     def _not_as_it_is(self, root: Element) -> Iterator[str]:
         if names := [name for name, each in self.primitives.items() if each.top().settings.promotable]:
-            yield f"replication: every instance of {some(names)} is assumed to be in sync and promotable"
+            yield f"replication: every instance of {abbreviated_list(names)} is assumed to be in sync and promotable"
         if names := [name for name, each in self.primitives.items() if each.type in ("ping", "pingd", "ethmonitor")]:
-            yield f"failures of the networks monitored by {some(names)}"
+            yield f"failures of the networks monitored by {abbreviated_list(names)}"
         if names := [name for name, each in self.devices.items() if each.provides == "unfencing"]:
-            yield f"storage fencing: {some(names)} is treated as a device that resets the node"
+            yield f"storage fencing: {abbreviated_list(names)} is treated as a device that resets the node"
         if root.find("configuration//date_expression") is not None:
             yield "date rules at other times: every seed starts at the current time"
         if self.scenario.corosync is not None:

@@ -16,15 +16,15 @@ from lab.drill.cluster import DEEDS, Deed, DrilledCluster, DrilledOnCorosync
 from lab.drill.faults import OF_AGENTS, Fault, Faults, kinds_for
 from lab.drill.model import ClusterModel, configured_name
 from lab.simulator.machine import SimulatedMachine
-from manage.drill.forecast import some
+from manage.drill.forecast import abbreviated_list
 from manage.drill.random_messages import Played
-from manage.ground.durations import in_words
-from manage.simulation.explanation import because, ways_out
+from manage.ground.durations import human_duration
+from manage.simulation.explanation import describe_causes, remedies_for
 from pengine.explain.resource import NothingToExplain, explain
 from pengine.explain.service_values import Service, ServicePart
 from pengine.explain.services import services
 from pengine.explain.values import PartView
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
@@ -234,7 +234,9 @@ class _Course:
         for service in self._services[:PLACES_TOLD]:
             part = service.parts[0]
             role = "is promoted" if part.promoted else "runs"
-            self._cluster.tell_event(f"{service.name} {role} on {some(self._places(part)) or 'no node'}", part.name)
+            self._cluster.tell_event(
+                f"{service.name} {role} on {abbreviated_list(self._places(part)) or 'no node'}", part.name
+            )
 
     def _dc(self) -> SimulatedMachine | None:
         """Return the DC. If there are several, prefer the DC with quorum, then the DC with the most members."""
@@ -246,7 +248,7 @@ class _Course:
         dc = self._dc()
         if dc is None or dc.controller is None:
             return None
-        state = unpack(dc.controller.core.document.copy(), zone_here(), as_run=True)
+        state = unpack(dc.controller.core.document.copy(), process_zone(), as_run=True)
         return schedule(state, dc.wall_seconds(self._world.now))
 
     def _has_failures(self) -> bool:
@@ -263,7 +265,7 @@ class _Course:
             return
         outcome = self._decision()
         cluster.tell_event(
-            f"no resource has been started for {in_words((self._world.now - cluster.stirred_at) // 60_000 * 60)}"
+            f"no resource has been started for {human_duration((self._world.now - cluster.stirred_at) // 60_000 * 60)}"
         )
         for service, part in down:
             cause, why, mends = self._why_down(part, outcome)
@@ -284,8 +286,8 @@ class _Course:
             return "quorum", "no partition has quorum", mends
         unclean = [node.name for node in decided.nodes if node.unclean and not node.is_guest]
         if unclean and decided.options.fencing_enabled:
-            mend = f"add a fence device for {some(unclean)} with 'crm cluster fence-setup'"
-            return "fencing", f"recovery is blocked because {some(unclean)} cannot be fenced", [mend]
+            mend = f"add a fence device for {abbreviated_list(unclean)} with 'crm cluster fence-setup'"
+            return "fencing", f"recovery is blocked because {abbreviated_list(unclean)} cannot be fenced", [mend]
         try:
             views = explain(decided, part.name).parts
         except NothingToExplain:
@@ -298,7 +300,7 @@ class _Course:
             if causes:
                 lasting = [each for each in causes if each.kind not in _OF_THE_FAULT]
                 cause = " ".join(sorted({each.kind for each in lasting}))
-                return cause, because(replace(view, causes=causes)), self._mends(replace(view, causes=lasting))
+                return cause, describe_causes(replace(view, causes=causes)), self._mends(replace(view, causes=lasting))
         return "unknown", f"{part.name} is assigned to a node, but its start is waiting for another action", []
 
     def _mends(self, view: PartView) -> list[str]:
@@ -310,7 +312,8 @@ class _Course:
         if "stop-failure" in kinds or "blocked" in kinds:
             return [] if self._cluster.scenario.fencing else ["set up fencing with 'crm cluster fence-setup'"]
         ways = [
-            each.text for each in ways_out(replace(view, causes=[c for c in view.causes if c.kind not in _FAILURES]))
+            each.text
+            for each in remedies_for(replace(view, causes=[c for c in view.causes if c.kind not in _FAILURES]))
         ]
         again = f"to retry automatically, run 'crm resource meta {configured_name(view.id)} set failure-timeout 5min'"
         return ways + [again] * bool(kinds & _FAILURES)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from heartbeat.config import ha_cf_values
 from heartbeat.config.corosync_conf import parse, with_value, without_value
 from heartbeat.config.engine import ENGINES
-from heartbeat.config.ha_cf_directives import OF_THE_RING
+from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
 from heartbeat.corosync.running import CONFIGURATION
 from heartbeat.corosync.timeouts import with_token
 from heartbeat.messages import Engine
@@ -80,7 +80,7 @@ def lay(node: Node, ha_cf: str, nodes: Mapping[str, Node], options: CorosyncOpti
     named = [name for _, words in lines if words[0] == "node" for name in words[1:]]
     deadtime = next((ha_cf_values.duration(words[1], 1) for _, words in lines if words[0] == "deadtime"), None)
     write_conf(node, corosync_conf(nodes, named or list(nodes), options.token_ms or deadtime, options))
-    kept = [line for line, words in lines if words[0] not in (*OF_THE_RING, "engine")]
+    kept = [line for line, words in lines if words[0] not in (*IGNORED_WITH_COROSYNC, "engine")]
     return "\n".join(["engine corosync", *kept, ""])
 
 

@@ -15,7 +15,7 @@ from typing import IO
 
 import msgspec
 
-from heartbeat.config.engine import kept_engine
+from heartbeat.config.engine import recorded_engine
 from ipc.directories import NodeDirectories
 from lab.namespaces.lifeline import Lifeline
 from lab.namespaces.network import Bridge
@@ -313,7 +313,7 @@ class Node:
     def stop(self, timeout: float = HANGS_S) -> None:
         """Leave the cluster cleanly with `heartbeat stop`. Also stop Corosync if it is the cluster stack."""
         self.run(["heartbeat", "stop"], timeout=timeout)
-        if self.daemon_pids("corosync") and kept_engine(self.directories().state) == "corosync":
+        if self.daemon_pids("corosync") and recorded_engine(self.directories().state) == "corosync":
             self.run([sys.executable, "-Ic", "from heartbeat.corosync import service; service.stop()"], timeout=timeout)
 
     def directories(self) -> NodeDirectories:

@@ -21,22 +21,22 @@ from cib.replication.parts import ConfigurationParts
 from cib.replication.persister import Persister, PersisterEffect
 from cib.requests import Request
 from cib.values.version import CibVersion
-from crmd.dc.fencing_orders import FencingOrders
+from crmd.dc.fencing_orders import FencingRequests
 from crmd.dc.join import JoinMember
 from crmd.dc.transition import Transition
 from crmd.member.accepted_dc import AcceptedDc
-from crmd.member.open_orders import OpenOrders
+from crmd.member.open_orders import ExecutorRequests
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
 from heartbeat.events import Persist
 from heartbeat.messages import Quorum
 from heartbeat.quorum.votes import QuorumCore
-from heartbeat.views.durable_promises import DurablePromises
+from heartbeat.views.durable_promises import DurableStateTracker
 from ipc.units import Milliseconds
 from lab.simulator.replacing import replaced
 from lrmd.executor import Executor
 from lrmd.messages import Finished
-from lrmd.order_checks import OrderGate
+from lrmd.order_checks import RequestGate
 from pengine.graph import Action, Synapse
 
 
@@ -51,14 +51,14 @@ def no_quorum_check() -> AbstractContextManager[None]:
 
 def start_before_fencing_is_confirmed() -> AbstractContextManager[None]:
     """Treat a node as down as soon as its fencing is requested."""
-    real = FencingOrders.fire
+    real = FencingRequests.fire
 
-    def fire(orders: FencingOrders, action: Action, now: Milliseconds) -> None:
+    def fire(orders: FencingRequests, action: Action, now: Milliseconds) -> None:
         real(orders, action, now)
         for identity, entry in list(orders._requests.items()):  # noqa: SLF001
             orders.done(identity, True, "", orders._resets.last_seen(entry.target), now)  # noqa: SLF001
 
-    return replaced((FencingOrders, "fire", fire))
+    return replaced((FencingRequests, "fire", fire))
 
 
 def a_silent_node_counts_as_down() -> AbstractContextManager[None]:
@@ -90,30 +90,30 @@ def acknowledge_before_fsync() -> AbstractContextManager[None]:
 def reused_generation() -> AbstractContextManager[None]:
     """Give a new incarnation the generation of the previous one."""
 
-    def begin(promises: DurablePromises) -> Persist:
+    def begin(promises: DurableStateTracker) -> Persist:
         asked = promises.asked
         again = replace(asked, generation=max(1, asked.generation), voted=asked.voted + 16)
         return promises._save(again)  # noqa: SLF001
 
-    return replaced((DurablePromises, "begin_life", begin))
+    return replaced((DurableStateTracker, "begin_life", begin))
 
 
 def vote_before_fsync() -> AbstractContextManager[None]:
     """Count a vote before it is on disk, so that a node can vote twice for one view number after a crash."""
-    return replaced((DurablePromises, "covers", lambda _promises, _number: True))
+    return replaced((DurableStateTracker, "covers", lambda _promises, _number: True))
 
 
 def stale_orders_accepted() -> AbstractContextManager[None]:
     """Make members and executors accept action requests from any DC and term."""
     return replaced(
         (AcceptedDc, "obeys", lambda _accepted_dc, _term: True),
-        (OrderGate, "refusal", lambda _gate, _stamp, *, stops: None),
+        (RequestGate, "refusal", lambda _gate, _stamp, *, stops: None),
     )
 
 
 def operations_in_flight_forgotten() -> AbstractContextManager[None]:
     """Hide pending operations from a new DC, which then repeats them."""
-    return replaced((OpenOrders, "in_flight", lambda _open_orders: ()))
+    return replaced((ExecutorRequests, "in_flight", lambda _open_orders: ()))
 
 
 def results_lost() -> AbstractContextManager[None]:
@@ -131,7 +131,7 @@ def patches_without_a_version_check() -> AbstractContextManager[None]:
     """Make a replica assume that it is synchronised and apply every patch."""
 
     def announced(replica: Replica, _message: Announce, now: Milliseconds) -> list[Effect]:
-        return replica._now_in_step(replica.point, now)  # noqa: SLF001
+        return replica._become_synchronised(replica.point, now)  # noqa: SLF001
 
     def check(_current: CibVersion, _source: CibVersion | None, _target: CibVersion | None) -> None:
         return

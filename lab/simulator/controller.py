@@ -6,7 +6,15 @@ from typing import TYPE_CHECKING
 
 from cib.configuration import node_id
 from cib.replica import StoreEffect
-from cib.replication.apart import ApartResult, ApartWork, Examine, PatchCopy, ReadDocument, TryOut, work_apart
+from cib.replication.apart import (
+    BackgroundResult,
+    BackgroundWork,
+    Examine,
+    PatchCopy,
+    ReadDocument,
+    TryOut,
+    run_background_work,
+)
 from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
 from cib.typed.status_view import resource_history
 from crmd.controller import Controller
@@ -133,7 +141,7 @@ class ControllerProcess(SimulatedProcess):
 
     def private(self, node: str) -> dict[str, str]:
         """Return this controller's copy of a node's private attributes."""
-        return self.core._member.follower.private.of(node)  # noqa: SLF001
+        return self.core._member.follower.private.values_for(node)  # noqa: SLF001
 
     def connection_monitor(self, node: str) -> Operation | None:
         """Return the recurring monitor of the connection to a remote node, if there is one."""
@@ -195,7 +203,7 @@ class ControllerProcess(SimulatedProcess):
         was_dc = self.core.is_dc
         if isinstance(event, Scheduled):
             self._watch.decided(event.graph)
-        elif isinstance(event, ApartResult):
+        elif isinstance(event, BackgroundResult):
             self.works_apart -= 1
         effects = self.core.handle(_event(event), self.world.now)
         for observer in self._observers:
@@ -323,8 +331,8 @@ class ControllerProcess(SimulatedProcess):
         self.machine.disk.cib = (action.document, action.point)
         self.dispatch(Persisted(action.token))
 
-    def _work_apart(self, work: ApartWork) -> None:
-        result = work_apart(work, None)
+    def _work_apart(self, work: BackgroundWork) -> None:
+        result = run_background_work(work, None)
         self.works_apart += 1
         self.world.reached["works apart"] += 1
         delay = self.world.delay(*self.machine.cluster.tempo.apart)

@@ -81,6 +81,6 @@ class _CountingMachine(StateMachine):
         super().__init__()
         self._reached = reached
 
-    def take(self, happened: FsaInput) -> FsaStep:
+    def apply(self, happened: FsaInput) -> FsaStep:
         self._reached[f"step {self.state.value} {happened.value}"] += 1
-        return super().take(happened)
+        return super().apply(happened)

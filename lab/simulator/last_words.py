@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from heartbeat.daemon.orphaned_resources import POLL_MS
-from heartbeat.last_words_plan import EMPTYING_MS_MAX, FINAL_WORDS, HOLDS_MS, QUICK_MS, pauses_ms
+from heartbeat.last_words_plan import EMPTYING_MS_MAX, FINAL_ANNOUNCEMENTS, HOLDS_MS, QUICK_MS, pauses_ms
 from heartbeat.packets import LastWord, Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
 from ipc.supervision import StopEverything
@@ -68,7 +68,7 @@ class LastWords:
         )
         match step:
             case "empty" | "failed":
-                self._finish(step, FINAL_WORDS)
+                self._finish(step, FINAL_ANNOUNCEMENTS)
                 return
             case "replace":
                 self._executor = machine.executor = StopAllExecutor(machine)

@@ -8,31 +8,31 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 
-from heartbeat.quorum.self_reset import Promise
+from heartbeat.quorum.self_reset import ResetPromise
 from ipc.units import Milliseconds
 from lab.simulator.replacing import replaced
-from stonith.own_resets import NotCertain, OwnResets
+from stonith.own_resets import NotCertain, WatchdogFencing
 
 
 def others_take_over_before_the_watchdog_strikes() -> AbstractContextManager[None]:
     """Treat a lost node as reset half a second after the majority has excluded it."""
 
-    def down_at(own_resets: OwnResets, target: str, life: int) -> Milliseconds:
+    def down_at(own_resets: WatchdogFencing, target: str, life: int) -> Milliseconds:
         since = own_resets.promised(target, life).without_since
         if since is None:
             raise NotCertain
         return Milliseconds(since + 500)
 
-    return replaced((OwnResets, "down_at", down_at))
+    return replaced((WatchdogFencing, "down_at", down_at))
 
 
 def a_watchdog_is_fed_by_who_is_alone() -> AbstractContextManager[None]:
     """Make a node feed its watchdog even if it has lost contact with the majority."""
 
-    def holds(_promise: Promise, _voters: Collection[str], _down: Collection[str], _now: Milliseconds) -> bool:
+    def holds(_promise: ResetPromise, _voters: Collection[str], _down: Collection[str], _now: Milliseconds) -> bool:
         return True
 
-    return replaced((Promise, "holds", holds))
+    return replaced((ResetPromise, "holds", holds))
 
 
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {

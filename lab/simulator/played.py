@@ -150,7 +150,7 @@ class PlayedMessaging(SimulatedSupervisor):
         names = self.view.names if self.view is not None else ()
         quorum = self._stage.quorum_of(names) if self.view is not None else NO_QUORUM
         peers = tuple((name, self._stage.peer_state(name)) for name in names)
-        voters, settings, down = self._stage.voters, self._stage.settings, self._departed.outside(self.view)
+        voters, settings, down = self._stage.voters, self._stage.settings, self._departed.known_down(self.view)
         lost, lost_at = self._departed.lost(self.view)
         welcome = Welcome(
             self.machine.name,

@@ -54,7 +54,7 @@ class ArbiterMachine:
         if self._core is None or self._busy or not self._waiting:
             return
         name, question = self._waiting.popleft()
-        answer = self._core.asked(question, self._cluster.world.now)
+        answer = self._core.handle_request(question, self._cluster.world.now)
         life, votes = self._life, dict(self._core.votes)
 
         def synced() -> None:

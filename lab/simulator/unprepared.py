@@ -15,7 +15,7 @@ import stonith.topology
 from lab.simulator.agents import SimulatedResources
 from lab.simulator.replacing import replaced
 from lrmd.as_started import ExecutionStep
-from lrmd.events import AgentExited, AgentNotRun, AsStarted
+from lrmd.events import AgentExited, AgentNotRun, StartParameters
 from lrmd.messages import OcfExit, Operation
 from lrmd.outcome import ExecutionOutcome
 from lrmd.running_agents import ProcessRun
@@ -43,7 +43,7 @@ def levels_know_nodes_by_exact_case() -> AbstractContextManager[None]:
 def stops_speak_to_what_is_configured_now() -> AbstractContextManager[None]:
     """Stop a resource with its current parameters instead of those with which it was started."""
 
-    def first_step(_operation: Operation, _started: AsStarted | None) -> ExecutionStep:
+    def first_step(_operation: Operation, _started: StartParameters | None) -> ExecutionStep:
         return ExecutionStep.ORDERED
 
     return replaced((lrmd.as_started, "first_step", first_step))

@@ -19,9 +19,9 @@ PACKAGE = "cluster-glue"
 EXTERNAL = "external/"
 _NO_DEVICES = ("external", "rhcs")
 """Plugin libraries that only wrap external scripts or fence agents, and are not devices themselves."""
-_ASKS = {"monitor": "-S", "status": "-S", "list": "-l"}
+_QUERY_OPTIONS = {"monitor": "-S", "status": "-S", "list": "-l"}
 _SWITCHES = {"reboot": "reset", "reset": "reset", "off": "off", "poweroff": "off", "on": "on", "poweron": "on"}
-_TELLS_WHY = {"HA_LOGD": "no", "HA_LOGFILE": "/dev/stderr"}
+_LOG_TO_STDERR = {"HA_LOGD": "no", "HA_LOGFILE": "/dev/stderr"}
 """Plugins report errors only to their log, so direct the log to standard error."""
 _PLUG = (
     '<parameter name="plug" unique="0" required="0"><content type="string"/>'
@@ -60,8 +60,8 @@ class ClassicPlugins:
         command = self._command(agent)
         if action == "metadata":
             return Launch(("/bin/sh", "-c", _DESCRIBE, command, agent.type), dict(self._base))
-        if action in _ASKS:
-            what = [_ASKS[action]]
+        if action in _QUERY_OPTIONS:
+            what = [_QUERY_OPTIONS[action]]
         elif action in _SWITCHES:
             node = parameters.pop("plug", "") or parameters.get("nodename", "")
             if not node:
@@ -70,7 +70,7 @@ class ClassicPlugins:
         else:
             return ImmediateResult(OcfExit.UNIMPLEMENTED)
         given = {name: value for name, value in parameters.items() if "=" not in name}
-        return Launch((command, "-t", agent.type, "-E", *what), {**self._base, **_TELLS_WHY, **given})
+        return Launch((command, "-t", agent.type, "-E", *what), {**self._base, **_LOG_TO_STDERR, **given})
 
     def _command(self, agent: AgentName) -> str:
         external = agent.type.startswith(EXTERNAL)

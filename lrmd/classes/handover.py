@@ -37,9 +37,9 @@ LIBRARIES = (
     InitFunctions(r"/init\.d/functions\b", Path("/etc/rc.d/init.d/functions"), "SYSTEMCTL_SKIP_REDIRECT"),
     InitFunctions(r"/etc/rc\.status\b", Path("/etc/rc.status"), "SYSTEMD_NO_WRAP"),
 )
-BY_ITSELF = {each.unless: "1" for each in LIBRARIES}
+WITHOUT_REDIRECT = {each.unless: "1" for each in LIBRARIES}
 """Environment variables that make a script run its own code instead of redirecting."""
-DESPITE_MASK = {**BY_ITSELF, "SYSTEMD_OFFLINE": "1"}
+DESPITE_MASK = {**WITHOUT_REDIRECT, "SYSTEMD_OFFLINE": "1"}
 """The same variables for a masked unit, which also hide the mask from the script."""
 
 _COMMENT = re.compile(r"^\s*#(?!!).*$", re.MULTILINE)
@@ -48,7 +48,7 @@ _DEPTH = 2
 """The depth to which sourced files are followed."""
 
 
-class Handover(NamedTuple):
+class SystemdRedirect(NamedTuple):
     """Describes whether an init script consults systemd and whether it redirects to it."""
 
     asks: bool
@@ -56,14 +56,14 @@ class Handover(NamedTuple):
     hands_over: bool
 
 
-def handover(script: Path, environment: Mapping[str, str]) -> Handover:
+def detect_redirect(script: Path, environment: Mapping[str, str]) -> SystemdRedirect:
     """Determine from a script's text whether it redirects on a systemd host. The script is not run."""
-    text = _with_what_it_reads(script, _DEPTH)
+    text = _text_with_sourced_files(script, _DEPTH)
     library = next((each for each in LIBRARIES if re.search(each.read_as, text) and each.file.exists()), None)
     if library is None:
-        return Handover(asks=False, hands_over=False)
+        return SystemdRedirect(asks=False, hands_over=False)
     declines = environment.get(library.unless) or re.search(rf"""\b{library.unless}=["']?\w""", text)
-    return Handover(asks=True, hands_over=not declines and script.resolve().parent in INIT_D)
+    return SystemdRedirect(asks=True, hands_over=not declines and script.resolve().parent in INIT_D)
 
 
 def unit_of(script: str) -> str:
@@ -71,8 +71,8 @@ def unit_of(script: str) -> str:
     return f"{script.removesuffix('.sh')}.service"
 
 
-def _with_what_it_reads(path: Path, depth: int) -> str:
+def _text_with_sourced_files(path: Path, depth: int) -> str:
     text = _COMMENT.sub("", read_text(path)) if path.is_file() else ""
     names = _READS.findall(text) if depth else []
     others = [name for name in names if not any(re.search(each.read_as, name) for each in LIBRARIES)]
-    return "\n".join([text, *(_with_what_it_reads(Path(name), depth - 1) for name in others)])
+    return "\n".join([text, *(_text_with_sourced_files(Path(name), depth - 1) for name in others)])

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from ipc.markup import in_quotes, in_text
+from ipc.markup import escape_xml_text, quote_xml_attribute
 from lrmd.classes.agent_class import (
     AgentNotFound,
     ImmediateResult,
@@ -14,7 +14,7 @@ from lrmd.classes.agent_class import (
     paths,
     read_text,
 )
-from lrmd.classes.handover import BY_ITSELF, DESPITE_MASK, Handover, handover, unit_of
+from lrmd.classes.handover import DESPITE_MASK, WITHOUT_REDIRECT, SystemdRedirect, detect_redirect, unit_of
 from lrmd.classes.systemd import GENERATED, SystemdClass
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in
@@ -44,14 +44,14 @@ class Scripts:
         """Whether there is a script of this name."""
         return self._script(name) is not None
 
-    def hands_over(self, name: str) -> bool:
+    def redirects_to_systemd(self, name: str) -> bool:
         """Return whether the named script exists and redirects to systemd."""
         return self._handover(self._script(name)).hands_over
 
     def has_own_unit(self, name: str) -> bool:
         """Return whether a script redirects to a native unit, which can be monitored without the script's `status`."""
         unit = self._units.file(unit_of(name))
-        return unit is not None and not unit.parent.name.startswith(GENERATED) and self.hands_over(name)
+        return unit is not None and not unit.parent.name.startswith(GENERATED) and self.redirects_to_systemd(name)
 
     def run(self, operation: Operation, arguments: Sequence[str] = ()) -> Launch | ImmediateResult:
         """Return the command or immediate result for an operation. May raise `AgentNotFound`.
@@ -62,7 +62,11 @@ class Scripts:
         path, unit = self._script(agent.type), unit_of(agent.type)
         action = "status" if operation.action == "monitor" else operation.action
         if path is None:
-            if action in ("stop", "status") and is_name(unit) and (drop_in.is_there(unit) or drop_in.noted(unit)):
+            if (
+                action in ("stop", "status")
+                and is_name(unit)
+                and (drop_in.is_there(unit) or drop_in.recorded_units(unit))
+            ):
                 return self._units.launch(_OF_UNITS[action], unit)  # An update removed the running service's script.
             raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
         if action == "meta-data":
@@ -84,13 +88,13 @@ class Scripts:
                 )
             environment |= DESPITE_MASK
         elif hands_over and action == "status":
-            environment |= BY_ITSELF
+            environment |= WITHOUT_REDIRECT
         return Launch((script, *arguments, action), environment, standard=agent.standard)
 
-    def _handover(self, path: Path | None) -> Handover:
+    def _handover(self, path: Path | None) -> SystemdRedirect:
         if path is None or not drop_in.UNITS.is_dir():
-            return Handover(asks=False, hands_over=False)
-        return handover(path, self._base)
+            return SystemdRedirect(asks=False, hands_over=False)
+        return detect_redirect(path, self._base)
 
     def _script(self, name: str) -> Path | None:
         found = (each / name for each in self._directories if is_name(name) and (each / name).is_file())
@@ -164,10 +168,10 @@ def metadata(name: str, script: str, standard: str) -> str:
     return f"""\
 <?xml version="1.0"?>
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
-<resource-agent name={in_quotes(name)} version="{version}">
+<resource-agent name={quote_xml_attribute(name)} version="{version}">
   <version>1.0</version>
-  <longdesc lang="en">{in_text(long)}</longdesc>
-  <shortdesc lang="en">{in_text(short)}</shortdesc>
+  <longdesc lang="en">{escape_xml_text(long)}</longdesc>
+  <shortdesc lang="en">{escape_xml_text(short)}</shortdesc>
   <parameters>
   </parameters>
   <actions>

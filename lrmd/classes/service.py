@@ -33,8 +33,8 @@ class ServiceClass:
 
     def _resolve(self, agent: AgentName) -> tuple[str, AgentClass]:
         """Choose lsb or systemd. A resource started as a unit remains one until it stops, even if files change."""
-        runs_as_unit = drop_in.is_there(unit := unit_name(agent.type)) or bool(drop_in.noted(unit))
-        if self._lsb.hands_over(agent.type) if runs_as_unit else self._lsb.has(agent.type):
+        runs_as_unit = drop_in.is_there(unit := unit_name(agent.type)) or bool(drop_in.recorded_units(unit))
+        if self._lsb.redirects_to_systemd(agent.type) if runs_as_unit else self._lsb.has(agent.type):
             return "lsb", self._lsb
         if runs_as_unit or self._systemd.has(agent.type):
             return "systemd", self._systemd

@@ -7,7 +7,7 @@ to systemd. `lrmd.systemd` runs their operations.
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from ipc.markup import in_quotes, in_text
+from ipc.markup import escape_xml_text, quote_xml_attribute
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, entries, is_name, paths, read_text
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in
@@ -107,7 +107,11 @@ class SystemdClass:
         if _is_masked(path):
             raise AgentNotFound(agent, f"the unit is masked by {path}")
         said = _description(read_text(path)) or unit
-        return _METADATA.format(name=in_quotes(agent.type), long=in_text(said), short=in_text(f"systemd unit {unit}"))
+        return _METADATA.format(
+            name=quote_xml_attribute(agent.type),
+            long=escape_xml_text(said),
+            short=escape_xml_text(f"systemd unit {unit}"),
+        )
 
     def file(self, unit: str) -> Path | None:
         """Return the path of a unit's file or of its template, or None."""

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import msgspec
 
-from lrmd.containers.first_process import FirstProcess
+from lrmd.containers.first_process import ContainerInit
 
 _DETACH, _SEIZE, _INTERRUPT, _GET_FILTER = 17, 0x4206, 0x4207, 0x420C
 _GET_SECCOMP, _SET_SECCOMP, _MODE_FILTER = 21, 22, 2
@@ -34,7 +34,7 @@ class _Program(ctypes.Structure):
     _fields_ = (("length", ctypes.c_ushort), ("instructions", ctypes.c_char_p))
 
 
-def has_filters(first: FirstProcess) -> bool:
+def has_filters(first: ContainerInit) -> bool:
     """Return whether the container's init process runs under a seccomp filter."""
     return first.status().get("Seccomp") == [str(_MODE_FILTER)]
 
@@ -44,7 +44,7 @@ def unfiltered_marker(init_cache: Path) -> Path:
     return init_cache.with_name(f"{init_cache.name}@unfiltered")
 
 
-def of(first: FirstProcess, kept: Path) -> list[bytes]:
+def read_filters(first: ContainerInit, kept: Path) -> list[bytes]:
     """Return the init process's seccomp filters, oldest first, using the cache file `kept`.
 
     The list is empty if the host does not allow reading filters. Any failure that the container itself can cause, such
@@ -79,7 +79,7 @@ def _is_barred() -> bool:
     return is_filtered or (scope.exists() and scope.read_text().strip() == _NO_DEBUGGERS)
 
 
-def _read(first: FirstProcess) -> list[bytes]:
+def _read(first: ContainerInit) -> list[bytes]:
     if _libc.ptrace(_SEIZE, first.pid, None, None) < 0:
         if ctypes.get_errno() == errno.EACCES:  # Denied by SELinux or AppArmor.
             return []
@@ -89,13 +89,13 @@ def _read(first: FirstProcess) -> list[bytes]:
     _checked("ptrace", _libc.ptrace(_INTERRUPT, first.pid, None, None))
     status = os.waitpid(first.pid, 0)[1]
     try:
-        return _of_stopped(first.pid)
+        return _read_from_stopped(first.pid)
     finally:
         held_back = os.WSTOPSIG(status) if os.WIFSTOPPED(status) and not status >> 16 else 0
         _libc.ptrace(_DETACH, first.pid, None, held_back)
 
 
-def _of_stopped(pid: int) -> list[bytes]:
+def _read_from_stopped(pid: int) -> list[bytes]:
     filters = []
     room = ctypes.create_string_buffer(_INSTRUCTION_BYTES * _INSTRUCTIONS_MAX)
     for number in count():

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from lrmd.containers import call_filters
-from lrmd.containers.first_process import FirstProcess
+from lrmd.containers.first_process import ContainerInit
 
 _SPACES = ("cgroup", "ipc", "uts", "net", "pid", "time", "mnt", "user")
 """The namespaces in order of entry. The user namespace is last, because it removes the right to enter the others."""
@@ -24,13 +24,13 @@ _WORD = 0xFFFFFFFF
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def owner(first: FirstProcess) -> tuple[int, int]:
+def owner(first: ContainerInit) -> tuple[int, int]:
     """Return the effective uid and gid of the container's init process, as seen from this process's namespace."""
     status = first.status()
     return int(status["Uid"][1]), int(status["Gid"][1])
 
 
-def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
+def confine_like(first: ContainerInit, filters: Sequence[bytes]) -> None:
     """Confine this process like the container's init. Raise `OSError` on failure.
 
     Children forked afterwards are inside the container and never have more privileges than its init.
@@ -44,8 +44,8 @@ def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
     mounts = Path("/proc/self/mountinfo").read_text()
     for group in control_groups(first.read("cgroup"), Path("/proc/self/cgroup").read_text(), mounts):
         (group / "cgroup.procs").write_text("0")
-    _limits(first)
-    _label(first)
+    _copy_limits(first)
+    _copy_label(first)
     for descriptor in spaces.values():
         _checked("setns", _libc.setns(descriptor, 0))
     os.fchdir(root)
@@ -56,7 +56,7 @@ def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
     # Like the runtimes, install filters last if that needs no capability. They then need not allow the setup calls.
     is_last = status["NoNewPrivs"] == ["1"]
     call_filters.install(() if is_last else filters)
-    _rights(status, last_capability)
+    _copy_credentials(status, last_capability)
     _control(_SET_DUMPABLE, 0)  # Prevent the container from tracing a child before its exec.
     call_filters.install(filters if is_last else ())
 
@@ -81,7 +81,7 @@ def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
             raise OSError(f"the container's control group {controllers}:{group} is not mounted on the host")
 
 
-def _limits(first: FirstProcess) -> None:
+def _copy_limits(first: ContainerInit) -> None:
     """Copy the init process's resource limits and OOM score, skipping any that the executor may not raise.
 
     The limits of another user's process are available only as text.
@@ -94,7 +94,7 @@ def _limits(first: FirstProcess) -> None:
         Path("/proc/self/oom_score_adj").write_text(first.read("oom_score_adj"))
 
 
-def _label(first: FirstProcess) -> None:
+def _copy_label(first: ContainerInit) -> None:
     """Apply the init process's SELinux or AppArmor label to the next program that is executed."""
     try:
         ours = Path("/proc/self/attr/current").read_text()
@@ -107,7 +107,7 @@ def _label(first: FirstProcess) -> None:
         Path("/proc/self/attr/exec").write_text(wanted)
 
 
-def _rights(status: dict[str, list[str]], last_capability: int) -> None:
+def _copy_credentials(status: dict[str, list[str]], last_capability: int) -> None:
     bounding, effective, permitted, inheritable, ambient = (
         int(status[f"Cap{name}"][0], 16) for name in ("Bnd", "Eff", "Prm", "Inh", "Amb")
     )

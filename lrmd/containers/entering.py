@@ -22,7 +22,7 @@ from lrmd.agent_environment import EXIT_REASON_PREFIX, SYSTEM_PATH
 from lrmd.agent_requests import AgentCommand
 from lrmd.containers import call_filters, confinement, first_process, first_step
 from lrmd.containers.directory import ASK, TOOLS_INSIDE
-from lrmd.containers.first_process import CannotTell, FirstProcess
+from lrmd.containers.first_process import ContainerInit, ContainerStateUnknown
 from lrmd.messages import OcfExit
 
 _END_S = 1.0
@@ -39,17 +39,17 @@ def serve(worker: socket.socket) -> NoReturn:
     process, PROVIDER/TYPE, and the action.
     """
     try:
-        process = _Entering(worker)
+        process = _ContainerRunner(worker)
         gc.enable()
         while True:
-            process.take_call()
+            process.serve_call()
     except Exception as error:
         _end(OcfExit.GENERIC, f"the agent could not be run in its container: {error!r}")
     finally:
         os._exit(OcfExit.GENERIC)
 
 
-class _Entering:
+class _ContainerRunner:
     """Runs agents in one container.
 
     Between calls, its only host handles are the worker's socket and those that watch init.
@@ -61,7 +61,7 @@ class _Entering:
         os.setpgid(0, 0)
         warm_process.close_all_but(worker.fileno())
         warm_process.restore_signals()
-        self._first: FirstProcess | None = None
+        self._first: ContainerInit | None = None
         self._environment: dict[str, str] = {}
         self._is_shielded = False
         self._interpreter = os.stat("/proc/self/exe")
@@ -69,7 +69,7 @@ class _Entering:
         self._poller = select.poll()
         self._poller.register(worker, select.POLLIN)
 
-    def take_call(self) -> None:
+    def serve_call(self) -> None:
         """Wait for one call and run it. The result of the last call is reported as this process's exit status."""
         if any(descriptor != self._worker.fileno() for descriptor, _ in self._poller.poll()):
             self._worker.shutdown(socket.SHUT_RD)  # The container has exited. Still answer a call in transit.
@@ -94,7 +94,7 @@ class _Entering:
         is_inside = self._first is not None
         try:
             first = self._first = self._first or first_process.find(container, Path(note), wanted.environment)
-        except CannotTell as error:
+        except ContainerStateUnknown as error:
             _end(OcfExit.GENERIC, str(error))
         if first is not None:
             try:
@@ -102,24 +102,24 @@ class _Entering:
                     self._enter(first, Path(directory), Path(note), identity)
                 status = self._run(agent, action, wanted.environment)
             except first_step.NotExecuted as error:
-                if first.lives():
+                if first.is_alive():
                     _end(error.exit_code, str(error))
             except OSError as error:
-                if first.lives():
+                if first.is_alive():
                     _end(OcfExit.GENERIC, f"cannot enter the container {container}: {error}")
             else:
-                if first.lives():
+                if first.is_alive():
                     return status
             first.ends_within(_END_S)
         code = _WITHOUT_CONTAINER.get(action, OcfExit.GENERIC)
         return _end(code, f"the container {container} is not running" if code else "")
 
-    def _enter(self, first: FirstProcess, directory: Path, note: Path, identity: str) -> None:
+    def _enter(self, first: ContainerInit, directory: Path, note: Path, identity: str) -> None:
         """Adopt the container's environment and confinement. Raise `OSError` on failure."""
         self._environment = _environment(first)
         with contextlib.suppress(FileNotFoundError):  # The container was started outside the cluster.
             os.chown(directory / ASK, *confinement.owner(first))
-        filters = call_filters.of(first, note.with_name(f"{note.name}@filters"))
+        filters = call_filters.read_filters(first, note.with_name(f"{note.name}@filters"))
         if not filters and call_filters.has_filters(first):
             # This process has no log, so the executor logs the warning. A full disk must not fail the operation.
             with contextlib.suppress(OSError):
@@ -130,7 +130,7 @@ class _Entering:
         if first.identity != identity:
             self._calls_left = 1  # Otherwise the worker could reuse this process for another container.
         sys.meta_path.clear()  # Disable imports, because all files now come from the container.
-        confinement.take_over(first, filters)
+        confinement.confine_like(first, filters)
         first.close_files()
         self._poller.register(first.ends, select.POLLIN)
 
@@ -155,7 +155,7 @@ class _Entering:
             return os.waitpid(first_step.spawn(words, environment), 0)[1]
         if (child := os.fork()) == 0:
             try:
-                first_step.become(words, environment, self._interpreter)
+                first_step.exec_agent(words, environment, self._interpreter)
             except first_step.NotExecuted as error:
                 _end(error.exit_code, str(error))
         return os.waitpid(child, 0)[1]
@@ -173,7 +173,7 @@ class _Entering:
         return False
 
 
-def _environment(first: FirstProcess) -> dict[str, str]:
+def _environment(first: ContainerInit) -> dict[str, str]:
     """Return the container's environment with the tools in PATH. No log file is set, so agents log to stderr."""
     pairs = (each.partition("=") for each in first.read("environ").split("\0"))
     environment = {name: value for name, equals, value in pairs if name and equals}

@@ -12,11 +12,11 @@ from lrmd.run_directory import process_start_time
 RUNTIMES = ("podman", "docker")
 
 
-class CannotTell(Exception):
+class ContainerStateUnknown(Exception):
     """The container runtime could not report whether the container is running."""
 
 
-class FirstProcess:
+class ContainerInit:
     """A handle on a container's init process that is safe against pid reuse."""
 
     def __init__(self, pid: int) -> None:
@@ -61,7 +61,7 @@ class FirstProcess:
         ours = f"/proc/self/ns/{space}"
         return not os.path.exists(ours) or os.readlink(f"ns/{space}", dir_fd=self.files) == os.readlink(ours)
 
-    def lives(self) -> bool:
+    def is_alive(self) -> bool:
         """Return False as soon as init starts to exit. The exit completes only when the container is empty."""
         try:
             return os.pread(self._memory, 2, 0) != b"0 "  # An exiting process releases its memory first.
@@ -75,32 +75,32 @@ class FirstProcess:
         return bool(poller.poll(seconds * 1000))
 
 
-def remembered(note: Path) -> FirstProcess | None:
+def load_cached(note: Path) -> ContainerInit | None:
     """Return the init process recorded in the cache file `note`, if it is still running."""
     try:
         identity = note.read_text().strip()
-        first = FirstProcess(int(identity.split()[1]))
+        first = ContainerInit(int(identity.split()[1]))
     except (OSError, ValueError, IndexError):
         return None
-    if first.identity == identity and first.lives():
+    if first.identity == identity and first.is_alive():
         return first
     first.close()
     return None
 
 
-def find(container: str, note: Path, environment: Mapping[str, str]) -> FirstProcess | None:
+def find(container: str, note: Path, environment: Mapping[str, str]) -> ContainerInit | None:
     """Return a container's init process, or None if the container is not running.
 
-    `environment` is passed to the runtime's command. Raise `CannotTell` if the runtime gives no answer.
+    `environment` is passed to the runtime's command. Raise `ContainerStateUnknown` if the runtime gives no answer.
     """
-    if (first := remembered(note)) is not None:
+    if (first := load_cached(note)) is not None:
         return first
-    pid = _ask(container, environment)
+    pid = _query_runtime(container, environment)
     try:
-        first = FirstProcess(pid) if pid else None
+        first = ContainerInit(pid) if pid else None
     except (FileNotFoundError, ProcessLookupError):
         return None
-    if first is None or not first.lives():
+    if first is None or not first.is_alive():
         return None
     with contextlib.suppress(OSError):  # Without the cache, the runtime is queried again.
         note.parent.mkdir(mode=0o700, exist_ok=True)
@@ -108,21 +108,21 @@ def find(container: str, note: Path, environment: Mapping[str, str]) -> FirstPro
     return first
 
 
-def _ask(container: str, environment: Mapping[str, str]) -> int:
+def _query_runtime(container: str, environment: Mapping[str, str]) -> int:
     """Return the pid of a container's init, or 0. The runtime is taken from the name, BUNDLE-RUNTIME-NUMBER."""
     runtime = container.rpartition("-")[0].rpartition("-")[2]
     if runtime not in RUNTIMES:
-        raise CannotTell(f"{container} is not a {' or '.join(RUNTIMES)} container")
+        raise ContainerStateUnknown(f"{container} is not a {' or '.join(RUNTIMES)} container")
     command = [runtime, "inspect", "--type", "container", "--format", "{{.State.Pid}}", container]
     try:
         done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
     except OSError as error:
-        raise CannotTell(f"{runtime}: {error.strerror}") from None
+        raise ContainerStateUnknown(f"{runtime}: {error.strerror}") from None
     if done.returncode == 0 and done.stdout.strip().isdigit():
         return int(done.stdout)
     if any(words in done.stderr.lower() for words in ("no such container", "no such object")):
         return 0
-    raise CannotTell(
+    raise ContainerStateUnknown(
         f"{runtime} could not report whether {container} is running: {' '.join(done.stderr.split())[-200:]}"
     )
 

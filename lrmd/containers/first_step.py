@@ -12,7 +12,7 @@ import os
 import signal
 from typing import NoReturn
 
-from lrmd.containers.first_process import FirstProcess
+from lrmd.containers.first_process import ContainerInit
 from lrmd.messages import OcfExit
 
 _SHELL = "/bin/sh"
@@ -27,7 +27,7 @@ class NotExecuted(Exception):
         self.exit_code = exit_code
 
 
-def is_shielded(first: FirstProcess) -> bool:
+def is_shielded(first: ContainerInit) -> bool:
     """Return whether the vfork-based `spawn` is safe for this container. Call this before entering it.
 
     Capabilities in a user namespace grant no access to a process whose memory belongs to the host.
@@ -48,7 +48,7 @@ def spawn(words: list[str], environment: dict[str, str]) -> int:
         raise _not_executed(words[0], error) from None
 
 
-def become(words: list[str], environment: dict[str, str], interpreter: os.stat_result) -> NoReturn:
+def exec_agent(words: list[str], environment: dict[str, str], interpreter: os.stat_result) -> NoReturn:
     """Execute the agent in a forked child through the image's shell. Raise `NotExecuted` on failure.
 
     The shell must be an ELF binary other than `interpreter`, the host's Python.

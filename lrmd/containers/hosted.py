@@ -17,7 +17,7 @@ from lrmd.agent_environment import DEFAULT_OCF_ROOT, ocf_environment
 from lrmd.agent_processes import AgentProcesses, ProcessEnd
 from lrmd.classes.agent_class import AgentNotFound, Launch, entries, is_name, read_text
 from lrmd.containers import call_filters, directory, first_process
-from lrmd.containers.first_process import RUNTIMES, FirstProcess
+from lrmd.containers.first_process import RUNTIMES, ContainerInit
 from lrmd.containers.tool_calls import ToolAnswer, ToolCalls, ToolRequest
 from lrmd.events import SignalGroup
 from lrmd.messages import AgentName, Operation, inner_name
@@ -32,7 +32,7 @@ _UNKNOWN = "unknown"
 """The placeholder for the identity of an init process that no operation has found yet."""
 
 
-def described_as(operation: Operation) -> AgentName:
+def metadata_key(operation: Operation) -> AgentName:
     """Return the cache key for an agent's meta-data.
 
     It includes the container, since images can have different agents.
@@ -62,7 +62,7 @@ class HostedContainers:
         self._calls: dict[str, ToolCalls] = {}
         self._nodes: dict[str, str] = {}
         self._active: list[str] = []
-        self._watched: dict[str, FirstProcess] = {}
+        self._watched: dict[str, ContainerInit] = {}
         self._warned: dict[str, str] = {}
         """For each container, the init process whose unreadable seccomp filter was already reported."""
         self._answers: dict[int, asyncio.Future[ToolAnswer]] = {}
@@ -74,7 +74,7 @@ class HostedContainers:
             with contextlib.suppress(OSError):  # The container's tools then report that the host does not answer.
                 self._open(each.name)
             self.watch(each.name)
-        self.keep(active)
+        self.set_active(active)
 
     def with_mounts(self, operation: Operation) -> Operation:
         """Prepare the mounts for the start of a bundle's container. Return any other operation unchanged."""
@@ -107,9 +107,9 @@ class HostedContainers:
     def watch(self, container: str) -> bool:
         """Watch a container's init process for its exit, and return whether it is known to be running."""
         first = self._watched.get(container)
-        if first is not None and not first.lives():
+        if first is not None and not first.is_alive():
             self._unwatch(container)
-        if container not in self._watched and (first := first_process.remembered(self._notes / container)):
+        if container not in self._watched and (first := first_process.load_cached(self._notes / container)):
             self._watched[container] = first
             asyncio.get_running_loop().add_reader(first.ends, self._ended, container)
         return container in self._watched
@@ -128,7 +128,7 @@ class HostedContainers:
         )
         return Note("warning", "container.no_seccomp", text, {"resource": container})
 
-    def keep(self, active: Collection[str]) -> None:
+    def set_active(self, active: Collection[str]) -> None:
         """Update the set of possibly active resources, and clean up after containers that have stopped."""
         for container in [name for name in self._active if name not in active]:
             self._unwatch(container)

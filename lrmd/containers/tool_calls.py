@@ -17,7 +17,7 @@ from typing import NamedTuple
 from ipc import exit_codes
 from lrmd.containers.directory import ASK, CALLS, TOOLS, VARIABLES
 
-AT_ONCE = 8
+MAX_RUNNING = 8
 """The maximum number of concurrent tools per container."""
 MAX_CALLS = 64
 """The maximum number of running and queued calls. Further callers get no pipes."""
@@ -75,7 +75,7 @@ class ToolCalls:
         self._calls = directory / CALLS
         self._run = run
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        self._turns = asyncio.Semaphore(AT_ONCE)
+        self._turns = asyncio.Semaphore(MAX_RUNNING)
         self._loop = asyncio.get_running_loop()
         for left in self._calls.iterdir():
             left.unlink()

@@ -13,7 +13,7 @@ from jeepney import DBusAddress, DBusErrorResponse, MatchRule, Message, Properti
 from jeepney.io.blocking import DBusConnection, Proxy, open_dbus_connection
 from jeepney.wrappers import unwrap_msg
 
-from lrmd.systemd.states import NOTHING, UnitState
+from lrmd.systemd.states import NO_OP_PROGRAMS, UnitState
 
 _NAME = "org.freedesktop.systemd1"
 _MANAGER = DBusAddress("/org/freedesktop/systemd1", bus_name=_NAME, interface=f"{_NAME}.Manager")
@@ -21,16 +21,16 @@ _UNIT = f"{_NAME}.Unit"
 _SERVICE = f"{_NAME}.Service"
 _WITH_RESULT = ("service", "socket", "mount", "automount", "timer", "path", "swap")
 """Unit types that have a `Result` property."""
-_AWAY = ("Disconnected", "NameHasNoOwner", "NoReply", "NoServer", "ServiceUnknown", "Timeout", "TimedOut")
+_UNAVAILABLE = ("Disconnected", "NameHasNoOwner", "NoReply", "NoServer", "ServiceUnknown", "Timeout", "TimedOut")
 """D-Bus errors which indicate that systemd is temporarily unreachable."""
 _ERRORS = "org.freedesktop.DBus.Error."
 _REPLY_S = 25.0
 """The reply timeout, as in libdbus."""
-_LOOK_AGAIN_S = 1.0
+_POLL_S = 1.0
 """The polling interval if no signal arrives."""
 
 
-class BusAway(ConnectionError):
+class BusUnavailable(ConnectionError):
     """systemd is unreachable over D-Bus, possibly only temporarily."""
 
 
@@ -43,10 +43,10 @@ class SystemdRefusal(Exception):
 
 
 class Systemd:
-    """A D-Bus connection to systemd. Every method may raise `BusAway` or `SystemdRefusal`."""
+    """A D-Bus connection to systemd. Every method may raise `BusUnavailable` or `SystemdRefusal`."""
 
     def __init__(self) -> None:
-        with _as_away():
+        with _translating_errors():
             self._connection: DBusConnection = open_dbus_connection("SYSTEM")
         self._changes: deque[Message] = deque()
         """The `PropertiesChanged` signals received since the last call to `state`."""
@@ -81,11 +81,11 @@ class Systemd:
         if not unit.endswith(".service"):
             return []
         programs = cast("list[tuple[object, ...]]", self._get(path, _SERVICE, "ExecStart"))
-        if any(program[0] not in NOTHING for program in programs):
+        if any(program[0] not in NO_OP_PROGRAMS for program in programs):
             return []
         return sorted({*self._names(path, "ConsistsOf"), *self._names(path, "BoundBy")})
 
-    def lasting(self, path: str, parts: Iterable[str]) -> list[str]:
+    def persistent_parts(self, path: str, parts: Iterable[str]) -> list[str]:
         """Return those of an umbrella unit's `parts` that start with it and should stay active."""
         started = {*self._names(path, "Wants"), *self._names(path, "Requires")}
         return [each for each in parts if each in started and not self._ends_by_itself(each)]
@@ -118,15 +118,15 @@ class Systemd:
         is_met = all(self._get(path, _UNIT, name) for name in ("ConditionResult", "AssertResult")) if tried else True
         return UnitState(active, sub, has_job, result, is_met)
 
-    def order(self, method: str, unit: str) -> str:
+    def enqueue_job(self, method: str, unit: str) -> str:
         """Queue a job such as `StartUnit` or `StopUnit`, replacing conflicting jobs, and return its path."""
         return str(self._manage(method, "ss", unit, "replace")[0])
 
-    def remember(self, unit: str) -> None:
+    def ref_unit(self, unit: str) -> None:
         """Prevent systemd from unloading a unit, and so losing its result, while this connection is open."""
         self._manage("RefUnit", "s", unit)
 
-    def forget_failure(self, unit: str) -> None:
+    def reset_failed(self, unit: str) -> None:
         """Reset a unit's failed state and its start rate limit."""
         self._manage("ResetFailedUnit", "s", unit)
 
@@ -134,7 +134,7 @@ class Systemd:
         """Reload all unit files, like `systemctl daemon-reload`."""
         self._manage("Reload")
 
-    def follow(self, paths: Iterable[str]) -> None:
+    def subscribe(self, paths: Iterable[str]) -> None:
         """Subscribe to unit changes and finished jobs, for `wait` and `job_result`. Call this once per connection."""
         bus = Proxy(message_bus, self._connection, timeout=_REPLY_S)
         for queue, rule in (
@@ -142,14 +142,14 @@ class Systemd:
             (self._ends, _signal(_MANAGER.object_path, _MANAGER.interface, "JobRemoved")),
         ):
             self._connection.filter(rule, queue=queue)
-            with _as_away():
+            with _translating_errors():
                 bus.AddMatch(rule)
         self._manage("Subscribe")
 
     def wait(self) -> None:
         """Wait until a unit may have changed since the last call to `state`."""
-        with _as_away(), contextlib.suppress(TimeoutError):
-            self._connection.recv_until_filtered(self._changes, timeout=_LOOK_AGAIN_S)
+        with _translating_errors(), contextlib.suppress(TimeoutError):
+            self._connection.recv_until_filtered(self._changes, timeout=_POLL_S)
 
     def job_result(self, job: str) -> str:
         """Return a job's result, such as `done`, `timeout` or `dependency`, or an empty string if none was received."""
@@ -176,15 +176,15 @@ class Systemd:
         return f"{result} {status}" if status and result != "success" else result
 
     def _manage(self, method: str, signature: str | None = None, *values: str) -> tuple[Any, ...]:
-        return self._ask(new_method_call(_MANAGER, method, signature, values))
+        return self._call(new_method_call(_MANAGER, method, signature, values))
 
     def _get(self, path: str, interface: str, name: str) -> object:
         of_unit = Properties(DBusAddress(path, bus_name=_NAME, interface=interface))
-        ((_kind, value),) = self._ask(of_unit.get(name))
+        ((_kind, value),) = self._call(of_unit.get(name))
         return cast("object", value)
 
-    def _ask(self, message: Message) -> tuple[Any, ...]:
-        with _as_away():
+    def _call(self, message: Message) -> tuple[Any, ...]:
+        with _translating_errors():
             reply: tuple[Any, ...] = unwrap_msg(self._connection.send_and_get_reply(message, timeout=_REPLY_S))
         return reply
 
@@ -194,13 +194,13 @@ def _signal(path: str, interface: str, member: str) -> MatchRule:
 
 
 @contextlib.contextmanager
-def _as_away() -> Iterator[None]:
+def _translating_errors() -> Iterator[None]:
     try:
         yield
     except DBusErrorResponse as error:
         text = str(error.data[0]) if error.data else error.name
-        if error.name.removeprefix(_ERRORS) in _AWAY:
-            raise BusAway(text) from None
+        if error.name.removeprefix(_ERRORS) in _UNAVAILABLE:
+            raise BusUnavailable(text) from None
         raise SystemdRefusal(error.name.rpartition(".")[2], text) from None
     except OSError as error:  # This includes TimeoutError.
-        raise BusAway(str(error)) from None
+        raise BusUnavailable(str(error)) from None

@@ -62,7 +62,7 @@ def remove(unit: str) -> None:
     _remove(path_of(unit))
 
 
-def note(name: str, units: Sequence[str]) -> None:
+def record_units(name: str, units: Sequence[str]) -> None:
     """Record the units that were started under an alias or umbrella name. An empty list deletes the record.
 
     They must be stopped later even if `systemctl disable` has removed the alias or masking has hidden the dependencies.
@@ -74,7 +74,7 @@ def note(name: str, units: Sequence[str]) -> None:
         _remove(path)
 
 
-def noted(name: str) -> list[str]:
+def recorded_units(name: str) -> list[str]:
     """Return the units recorded as started under this name."""
     return _read(path_of(name).with_name(_NOTE)).split()
 
@@ -90,7 +90,7 @@ def is_there(unit: str) -> bool:
 
 
 @contextlib.contextmanager
-def one_at_a_time() -> Iterator[None]:
+def reload_lock() -> Iterator[None]:
     """Serialise daemon reloads between operations, so that later ones can find the reload already done."""
     directory = os.open(UNITS, os.O_RDONLY | os.O_CLOEXEC)
     try:

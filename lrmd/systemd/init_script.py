@@ -12,26 +12,30 @@ from pathlib import Path
 
 from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import read_text
-from lrmd.classes.handover import BY_ITSELF, DESPITE_MASK
-from lrmd.systemd.states import Said
+from lrmd.classes.handover import DESPITE_MASK, WITHOUT_REDIRECT
+from lrmd.systemd.states import ScriptStatus
 from ocf.agent import Exit
 
 _KNOWS_STATUS = re.compile(r"^[^#\n]*\bstatus\b|/init-d-script\b", re.MULTILINE)
 _MAY_END_EARLY = re.compile(r"\|\|\s*exit 0\b|/init-d-script\b")
 
 
-def ask(script: str, *, is_masked: bool) -> Said:
+def query_status(script: str, *, is_masked: bool) -> ScriptStatus:
     """Run a script's `status` action. Many scripts implement it poorly, so only unambiguous results are used."""
     text = read_text(Path(script))
     if not os.access(script, os.X_OK) or not _KNOWS_STATUS.search(text):
-        return Said.NOTHING
+        return ScriptStatus.NOTHING
     code, output = _run(script, "status", is_masked)
     if (code, output) == (0, "") and _MAY_END_EARLY.search(text) and _run(script, "usage", is_masked) == (0, ""):
-        return Said.REMOVED
+        return ScriptStatus.REMOVED
     by_code = to_ocf("lsb", "monitor", code, output)
     if by_code == Exit.NOT_RUNNING:
-        return Said.STOPPED
-    return Said.RUNS if by_code == to_ocf("heartbeat", "monitor", code, output) == Exit.OK else Said.NOTHING
+        return ScriptStatus.STOPPED
+    return (
+        ScriptStatus.RUNS
+        if by_code == to_ocf("heartbeat", "monitor", code, output) == Exit.OK
+        else ScriptStatus.NOTHING
+    )
 
 
 def stop(script: str, *, is_masked: bool) -> bool:
@@ -44,7 +48,7 @@ def _run(script: str, action: str, is_masked: bool) -> tuple[int, str]:
     with open(os.memfd_create("said"), "w+b") as said:
         ended = subprocess.run(
             ["/bin/sh", "-c", '"$0" "$1"', script, action],  # The shell also runs scripts without `#!`.
-            env={**os.environ, **(DESPITE_MASK if is_masked else BY_ITSELF)},
+            env={**os.environ, **(DESPITE_MASK if is_masked else WITHOUT_REDIRECT)},
             stdin=subprocess.DEVNULL,
             stdout=said,
             stderr=said,

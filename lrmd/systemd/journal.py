@@ -15,7 +15,7 @@ _SECRET = re.compile(r"""((?:passw|pwd|secret|token)\w*=)(?:"[^"]*"|'[^']*'|\S+)
 """Matches passwords. The journal is restricted to root, but these lines are stored in the CIB."""
 
 
-def said_by(units: Sequence[str], since: float) -> str:
+def recent_messages(units: Sequence[str], since: float) -> str:
     """Return the last few lines that the units' processes logged since a given time, or an empty string."""
     matches = [f"_SYSTEMD_UNIT={unit}" for unit in units]
     command = ["journalctl", "--quiet", "--no-pager", "--output=cat", f"--since=@{since:.6f}", *matches]
@@ -24,10 +24,10 @@ def said_by(units: Sequence[str], since: float) -> str:
         printed = subprocess.run(command, capture_output=True, timeout=_ASKING_S, check=False).stdout
     except (OSError, subprocess.TimeoutExpired):
         return ""
-    return last_words(printed.decode(errors="replace"))
+    return summarise(printed.decode(errors="replace"))
 
 
-def last_words(printed: str) -> str:
+def summarise(printed: str) -> str:
     """Join the last few distinct lines, masking passwords of the forms `password=…` and `//user:…@`."""
     lines = (_SECRET.sub(r"\1\2****", " ".join(line.split())[:_LINE_CHARACTERS_MAX]) for line in printed.splitlines())
     told = list(dict.fromkeys(line for line in lines if line and not line.startswith(_BEGINNING)))

@@ -17,9 +17,9 @@ from typing import NoReturn
 
 from lrmd.classes.handover import INIT_D
 from lrmd.systemd import drop_in, init_script, journal
-from lrmd.systemd.bus import BusAway, Systemd, SystemdRefusal
+from lrmd.systemd.bus import BusUnavailable, Systemd, SystemdRefusal
 from lrmd.systemd.states import (
-    Said,
+    ScriptStatus,
     UnitState,
     UnitVerdict,
     by_script,
@@ -41,7 +41,7 @@ _NOT_BY_US = "the unit was started manually or by another unit"
 _NOT_THERE = ("NoSuchUnit", "LoadFailed", "InvalidName", "InvalidArgs")
 
 
-class _TimeIsOver(BaseException):
+class _TimedOut(BaseException):
     """Raised on SIGTERM, which the executor sends when the operation times out."""
 
 
@@ -62,11 +62,11 @@ class _Service:
     is_script: bool
     """Whether the service has only an init script and no native unit."""
 
-    def ask_script(self, state: UnitState) -> Said:
+    def ask_script(self, state: UnitState) -> ScriptStatus:
         """Return the init script's status, if systemd's state is not sufficient."""
         if not self.is_script and not (self.script and state.is_empty and not self.needed):
-            return Said.NOTHING
-        return init_script.ask(self.script, is_masked=self.load_state == "masked")
+            return ScriptStatus.NOTHING
+        return init_script.query_status(self.script, is_masked=self.load_state == "masked")
 
 
 class _Operation:
@@ -89,7 +89,7 @@ class _Operation:
             try:
                 with contextlib.closing(Systemd()) as systemd:
                     return do(systemd, self._service(systemd))
-            except BusAway as error:
+            except BusUnavailable as error:
                 self.waits_for = f"cannot reach systemd over the system bus: {error}"
                 time.sleep(_AGAIN_S)
             except SystemdRefusal as error:
@@ -99,11 +99,11 @@ class _Operation:
 
     def with_journal(self, verdict: UnitVerdict) -> UnitVerdict:
         """Append the units' recent journal messages to the exit reason of a failed start."""
-        said = journal.said_by(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
+        said = journal.recent_messages(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
         return UnitVerdict(verdict.exit_code, f"{verdict.reason}; its journal: {said}") if said else verdict
 
     def _service(self, systemd: Systemd) -> _Service:
-        first, *noted = drop_in.noted(self._name) or [self._name]
+        first, *noted = drop_in.recorded_units(self._name) or [self._name]
         path = systemd.load(first)
         unit, load_state = systemd.name(path), systemd.load_state(path)
         if load_state != "loaded":
@@ -112,12 +112,12 @@ class _Operation:
         source = systemd.source(path)
         is_script = Path(source).parent in INIT_D
         parts = systemd.parts(path, unit)
-        needed = systemd.lasting(path, parts) if parts else []
+        needed = systemd.persistent_parts(path, parts) if parts else []
         return _Service(unit, path, load_state, parts, needed, source if is_script else self._script, is_script)
 
     def _monitor(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         follows = False
-        while (verdict := self._look(systemd, service)) is None:
+        while (verdict := self._check(systemd, service)) is None:
             if follows:
                 systemd.wait()
             else:
@@ -128,10 +128,10 @@ class _Operation:
                 if not drop_in.is_ours(service.unit):
                     is_enabled = systemd.is_enabled(service.path)
                     verdict = UnitVerdict(Exit.OK, "the unit is enabled in systemd" if is_enabled else _NOT_BY_US)
-                self._take_found(systemd, service)
+                self._adopt_running(systemd, service)
         return verdict
 
-    def _look(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
+    def _check(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
         """Return the monitor result, or None while the unit is changing state."""
         if service.needed:
             return parts_monitored(self._states(systemd, service.needed))
@@ -139,7 +139,7 @@ class _Operation:
         verdict = monitored(state)
         return verdict and (by_script(state, service.script, service.ask_script(state)) or verdict)
 
-    def _take_found(self, systemd: Systemd, service: _Service) -> None:
+    def _adopt_running(self, systemd: Systemd, service: _Service) -> None:
         """Add the shutdown ordering to a unit that was started outside the cluster."""
         units = [service.unit, *service.needed]
         missing = [each for each in units if not drop_in.is_ours(each)]
@@ -147,43 +147,43 @@ class _Operation:
             return
         if systemd.state(systemd.load(drop_in.BEFORE), drop_in.BEFORE).active in ("inactive", "failed"):
             return  # The cluster is not running, so this is a manual check.
-        drop_in.note(self._name, units)
+        drop_in.record_units(self._name, units)
         for unit in missing:
             drop_in.provide_for_found(unit)
-        _have_read(systemd, units)
+        _reload_if_needed(systemd, units)
 
     def _start(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         if service.load_state == "not-found" and self._script:
-            with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
+            with drop_in.reload_lock(), contextlib.suppress(SystemdRefusal):
                 systemd.reload()  # This generates a unit for a newly installed script.
             service = self._service(systemd)
-        runs = self._look(systemd, service) == UnitVerdict(Exit.OK)
+        runs = self._check(systemd, service) == UnitVerdict(Exit.OK)
         if (refusal := _unusable(service)) is not None:
             return UnitVerdict(Exit.OK) if runs else refusal
-        self._take(systemd, service)
+        self._install_drop_ins(systemd, service)
         # The reload ran the generators, which may have found more units on a newly mounted disk.
         service = self._service(systemd)
-        self._take(systemd, service)
+        self._install_drop_ins(systemd, service)
         _follow(systemd, service)
         for unit in (service.unit, *service.needed):
-            systemd.remember(unit)
+            systemd.ref_unit(unit)
         if not self._job:
             states = self._states(systemd, [service.unit, *service.needed])
             for unit in (unit for unit, state in states.items() if state.active == "failed"):
-                systemd.forget_failure(unit)  # The cluster decides how often to retry a start.
+                systemd.reset_failed(unit)  # The cluster decides how often to retry a start.
             self._ordered = [service.unit, *service.needed], time.time()
             is_dead = states[service.unit].is_running and not runs and not service.needed
-            self._job = systemd.order("RestartUnit" if is_dead else "StartUnit", service.unit)
+            self._job = systemd.enqueue_job("RestartUnit" if is_dead else "StartUnit", service.unit)
         while (verdict := self._started(systemd, service)) is None:
             systemd.wait()
         return self._confirmed(systemd, service) if verdict.exit_code == Exit.OK else verdict
 
-    def _take(self, systemd: Systemd, service: _Service) -> None:
+    def _install_drop_ins(self, systemd: Systemd, service: _Service) -> None:
         units = [service.unit, *service.needed]
-        drop_in.note(self._name, units)
+        drop_in.record_units(self._name, units)
         for unit in units:
             drop_in.provide(unit)
-        _have_read(systemd, units)
+        _reload_if_needed(systemd, units)
 
     def _started(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
         verdict = started(self._state(systemd, service), systemd.job_result(self._job))
@@ -207,14 +207,14 @@ class _Operation:
             systemd.wait()
 
     def _stop(self, systemd: Systemd, service: _Service) -> UnitVerdict:
-        units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.noted(self._name)[1:]]))
-        for unit in (self._name, *drop_in.noted(self._name), *units):
+        units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.recorded_units(self._name)[1:]]))
+        for unit in (self._name, *drop_in.recorded_units(self._name), *units):
             drop_in.remove(unit)
         _follow(systemd, service)
         ordered_at: dict[str, float] = {}
         while left := {unit: state for unit, state in self._states(systemd, units).items() if stopped(state) is None}:
             if systemd.is_being_changed(drop_in.BEFORE):
-                _have_read(systemd, units)
+                _reload_if_needed(systemd, units)
             long_ago = time.monotonic() - _STOP_AGAIN_S
             due = [
                 unit
@@ -222,17 +222,17 @@ class _Operation:
                 if unit not in ordered_at or (not state.has_job and ordered_at[unit] <= long_ago)
             ]
             for unit in due:
-                _order_stop(systemd, unit)
+                _request_stop(systemd, unit)
                 ordered_at[unit] = time.monotonic()
             if not due:
                 systemd.wait()
         # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
-        _have_read(systemd, units)
-        if service.ask_script(UnitState("inactive")) is Said.RUNS:  # It runs outside its unit.
+        _reload_if_needed(systemd, units)
+        if service.ask_script(UnitState("inactive")) is ScriptStatus.RUNS:  # It runs outside its unit.
             self.waits_for = f"the unit has stopped, but `{service.script} status` reports that the service is running"
             if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
                 return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and the script's `stop` action failed")
-        drop_in.note(self._name, ())
+        drop_in.record_units(self._name, ())
         return UnitVerdict(Exit.OK)
 
     def _state(self, systemd: Systemd, service: _Service) -> UnitState:
@@ -249,12 +249,12 @@ class _Operation:
 
 
 def _follow(systemd: Systemd, service: _Service) -> None:
-    systemd.follow([service.path, *map(systemd.load, service.parts)])
+    systemd.subscribe([service.path, *map(systemd.load, service.parts)])
 
 
-def _order_stop(systemd: Systemd, unit: str) -> None:
+def _request_stop(systemd: Systemd, unit: str) -> None:
     try:
-        systemd.order("StopUnit", unit)
+        systemd.enqueue_job("StopUnit", unit)
     except SystemdRefusal as error:
         if error.name != "NoSuchUnit":  # That unit has already gone, but others may remain.
             raise
@@ -277,18 +277,18 @@ def _unusable(service: _Service) -> UnitVerdict | None:
             )
 
 
-def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
+def _reload_if_needed(systemd: Systemd, units: Sequence[str]) -> None:
     """Reload systemd if the units' files have changed. Concurrent operations share one reload.
 
     systemd may refuse because of its rate limit or a full /run. The start or stop then continues anyway.
     """
-    if not all(_has_read(systemd, unit) for unit in units):
-        with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
-            if not all(_has_read(systemd, unit) for unit in units):
+    if not all(_is_up_to_date(systemd, unit) for unit in units):
+        with drop_in.reload_lock(), contextlib.suppress(SystemdRefusal):
+            if not all(_is_up_to_date(systemd, unit) for unit in units):
                 systemd.reload()
 
 
-def _has_read(systemd: Systemd, unit: str) -> bool:
+def _is_up_to_date(systemd: Systemd, unit: str) -> bool:
     """Return whether systemd has loaded the unit's current files.
 
     `NeedDaemonReload` misses a drop-in in a new directory, so the list of loaded drop-ins is checked too.
@@ -301,12 +301,12 @@ def _has_read(systemd: Systemd, unit: str) -> bool:
 def main(argv: Sequence[str]) -> int:
     """Run the operation that the arguments name."""
     _, action, unit, *script = argv
-    signal.signal(signal.SIGTERM, _time_is_over)
+    signal.signal(signal.SIGTERM, _on_sigterm)
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # the bus may go away while it is written to
     operation = _Operation(unit, script[0] if script else "")
     try:
         verdict = operation.with_journal(operation.run(action))
-    except _TimeIsOver:
+    except _TimedOut:
         verdict = UnitVerdict(Exit.GENERIC, f"{action} timed out: {operation.waits_for}")
     except OSError as error:
         verdict = UnitVerdict(Exit.GENERIC, str(error))
@@ -315,8 +315,8 @@ def main(argv: Sequence[str]) -> int:
     return verdict.exit_code
 
 
-def _time_is_over(_number: int, _frame: object) -> NoReturn:
-    raise _TimeIsOver
+def _on_sigterm(_number: int, _frame: object) -> NoReturn:
+    raise _TimedOut
 
 
 if __name__ == "__main__":

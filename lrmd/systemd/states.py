@@ -9,7 +9,7 @@ from enum import Enum
 
 from ocf.agent import Exit
 
-NOTHING = ("/bin/true", "/usr/bin/true")
+NO_OP_PROGRAMS = ("/bin/true", "/usr/bin/true")
 """The commands of umbrella services, such as Debian's postgresql.service, which only group other units."""
 
 _RUNNING = ("active", "reloading", "refreshing")
@@ -58,7 +58,7 @@ class UnitState:
         return self.is_running and self.sub == "exited"
 
 
-class Said(Enum):
+class ScriptStatus(Enum):
     """A service's status as reported by its init script."""
 
     RUNS = "runs"
@@ -124,11 +124,11 @@ def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
     return UnitVerdict(Exit.GENERIC if reasons else Exit.OK, "; ".join(reasons))
 
 
-def by_script(state: UnitState, script: str, said: Said) -> UnitVerdict | None:
+def by_script(state: UnitState, script: str, said: ScriptStatus) -> UnitVerdict | None:
     """Return the monitor result if the init script's status contradicts the unit's state, or else None."""
     if not state.is_running:
-        return UnitVerdict(Exit.OK) if said is Said.RUNS else None
-    if said is Said.STOPPED or (said is Said.REMOVED and state.is_empty):
+        return UnitVerdict(Exit.OK) if said is ScriptStatus.RUNS else None
+    if said is ScriptStatus.STOPPED or (said is ScriptStatus.REMOVED and state.is_empty):
         reason = f"the unit is {state}, but `{script} status` reports that the service {said.value}"
         return UnitVerdict(Exit.NOT_RUNNING if state.is_empty else Exit.GENERIC, reason)
     return None

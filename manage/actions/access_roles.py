@@ -17,7 +17,7 @@ from manage.language.objects import AclTarget, Permission, Role
 LOOK, OPERATE, ALL = "look", "operate", "all"
 NOTHING, OWN = "nothing", "own"
 """Pseudo-roles for a user who has no ACL, and for a user who has a custom ACL."""
-WORDS = {
+ROLE_DESCRIPTIONS = {
     LOOK: "has read-only access",
     OPERATE: "may start, stop and move resources, clear failures, and put nodes into standby",
     ALL: "has full access",
@@ -42,7 +42,7 @@ ROLES = {
 """The permissions of each predefined role."""
 
 
-def give_role(copy: WorkingCopy, user: str, role: str) -> None:
+def assign_role(copy: WorkingCopy, user: str, role: str) -> None:
     """Assign one of `ROLES` to a user, replacing the user's other roles."""
     identifier = _PREFIX + role
     if copy.find(identifier) is None:
@@ -50,12 +50,12 @@ def give_role(copy: WorkingCopy, user: str, role: str) -> None:
     copy.put(AclTarget("acl_target", user, (identifier,)), update=True)
 
 
-def take_lists_away(copy: WorkingCopy, user: str) -> None:
+def remove_user_acl(copy: WorkingCopy, user: str) -> None:
     """Remove a user's ACL entry. Raises ActionError if there is none."""
     found = [each for each in copy.objects() if each.tag == "acl_target" and each.get("id") == user]
     if not found:
         raise ActionError(exit_codes.NO_SUCH, f"user '{user}' has no ACL entry")
-    with copy.whole():
+    with copy.atomic():
         for element in found:
             remove_object(copy, element, force=False)
 

@@ -19,11 +19,11 @@ from manage.configuration.fencing_check import watchdog_nodes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.status.background_checks import expire_report
-from stonith.coverage import of_no_use, out_of_reach, troubles
+from stonith.coverage import device_troubles, devices_without_targets, nodes_without_fencing
 from stonith.device import is_same_node
 from stonith.messages import DeviceAnswer
 
-_QUESTIONS_OF_A_RESET = 5
+_REQUESTS_PER_REBOOT = 5
 """A reboot takes five device requests: status, off, status, on, status. The IPMI agent logs in for each."""
 
 
@@ -60,9 +60,9 @@ class FencingTest(Struct, frozen=True):
         return sum(not answer.ok for results in self.answers.values() for answer in results)
 
     @property
-    def bad_answers(self) -> list[str]:
+    def device_problems(self) -> list[str]:
         """One message for each device problem, whichever members detected it."""
-        return [trouble.sentence for trouble in troubles(self.answers)]
+        return [trouble.sentence for trouble in device_troubles(self.answers)]
 
     @property
     def consequences(self) -> list[str]:
@@ -86,7 +86,7 @@ class FencingTest(Struct, frozen=True):
         return not (self.failed or self.unasked or self.out_of_reach or self.of_no_use or self.unknown or unarmed)
 
 
-def ask_all_devices(
+def check_all_devices(
     backend: Backend, on_progress: Callable[[str], None] = lambda member: None, *, last: bool = False
 ) -> FencingTest:
     """Test the fence devices from one member at a time, because most devices allow only one session.
@@ -120,20 +120,20 @@ def ask_all_devices(
             if checked.checked_at:
                 times.append(checked.checked_at)
                 results = (answer for answer in checked.answers if answer.device in used)
-                answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in results)
+                answers[member] = tuple(_pass_if_fenced_since(answer, checked.checked_at, fenced) for answer in results)
     if not last:
         expire_report(client)
     names = fenceable_nodes(document)
-    no_device = out_of_reach(names, configured.levels, answers, configured.devices) if used else names
-    watchdogs = _ask_watchdogs(client, document, by_watchdog) if by_watchdog and not last else {}
+    no_device = nodes_without_fencing(names, configured.levels, answers, configured.devices) if used else names
+    watchdogs = _check_watchdogs(client, document, by_watchdog) if by_watchdog and not last else {}
     unarmed = [node for node, each in watchdogs.items() if each.ok is False]
     unreached = [node for node in no_device if node not in by_watchdog or node in unarmed]
     unknown = [node for node, each in watchdogs.items() if each.ok is None and node in no_device]
-    useless = of_no_use(names, answers)
+    useless = devices_without_targets(names, answers)
     return FencingTest(answers, unasked, unreached, useless, stopped, min(times, default=0), watchdogs, unknown)
 
 
-def _ask_watchdogs(client: Client, document: Document, nodes: list[str]) -> dict[str, WatchdogAnswer]:
+def _check_watchdogs(client: Client, document: Document, nodes: list[str]) -> dict[str, WatchdogAnswer]:
     try:
         members = client.change_files(None, trial=True).members
     except ClientError as error:
@@ -151,7 +151,7 @@ def _ask_watchdogs(client: Client, document: Document, nodes: list[str]) -> dict
     return found
 
 
-def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
+def slow_device_warnings(found: FencingTest, document: Document) -> Iterator[str]:
     """Yield a warning for each device that responds so slowly that a reboot may time out."""
     options = cluster_options(document)
     if options.values.get("fencing-action", "reboot").lower() != "reboot":
@@ -160,7 +160,7 @@ def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
     for device in devices_of(document, concurrent=True).devices:
         took_ms = max((each.took_ms for each in states if each.device == device.id), default=0)
         timeout_ms = device.timeout_ms("reboot", options.stonith_timeout_ms)
-        if (needed_ms := took_ms * _QUESTIONS_OF_A_RESET) > timeout_ms:
+        if (needed_ms := took_ms * _REQUESTS_PER_REBOOT) > timeout_ms:
             yield (
                 f"{device.id} takes {took_ms / 1000:.0f} s per request, so a reboot may exceed its "
                 f"timeout of {timeout_ms // 1000} s. Increase the timeout: run 'crm resource param "
@@ -168,7 +168,7 @@ def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
             )
 
 
-def _put_right(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -> DeviceAnswer:
+def _pass_if_fenced_since(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -> DeviceAnswer:
     """Mark a failed check as passed if the device has fenced successfully since the check."""
     works = any(
         each.completed_at > asked_at
@@ -182,7 +182,7 @@ def _put_right(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -
 def last_test(backend: Backend) -> FencingTest | None:
     """Return the results of the latest manual or daily fencing test, or None if none are available."""
     try:
-        found = ask_all_devices(backend, last=True)
+        found = check_all_devices(backend, last=True)
     except Failure:
         return None
     return found if found.answers else None

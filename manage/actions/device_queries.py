@@ -10,7 +10,7 @@ from crmd.recorded.fencing_link import device_query
 from ipc import exit_codes
 from ipc.units import Milliseconds, WallSeconds
 from lrmd.messages import AgentName, Operation, OperationStatus
-from manage.agents.agent_process import ask_agent
+from manage.agents.agent_process import run_agent_locally
 from manage.backend import Backend
 from stonith.checkup import Checkup
 from stonith.device_query import DeviceQuery, Question
@@ -41,7 +41,7 @@ def run_locally(query: DeviceQuery | Checkup) -> None:
         order = orders.pop(0)
         agent = AgentName("stonith", "", order.agent)
         operation = Operation("", agent, order.action, 0, order.timeout_ms, order.parameters, secrets_of=order.device)
-        done = ask_agent(operation)
+        done = run_agent_locally(operation)
         code = done.code if done.status is OperationStatus.DONE else None
         orders += query.ran(AgentRan(order.run, code, done.out, done.err or done.reason, WallSeconds(0)), _now())
 

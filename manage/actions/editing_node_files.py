@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from manage.actions.other_nodes import put_file, run_on, why
+from manage.actions.other_nodes import command_error_text, put_file, run_on
 
 _TIMEOUT_S = 60.0
 _READ = 'stat -c %a "$1" && cat "$1"'
@@ -15,7 +15,7 @@ def change_file(nodes: Sequence[str], path: str, change: Callable[[str], str]) -
     problems = {}
     for ran in run_on(nodes, ["sh", "-c", _READ, "sh", path], _TIMEOUT_S):
         if ran.code:
-            problems[ran.node] = why(ran)
+            problems[ran.node] = command_error_text(ran)
             continue
         mode, _, text = ran.out.partition("\n")
         changed = change(text)
@@ -26,5 +26,5 @@ def change_file(nodes: Sequence[str], path: str, change: Callable[[str], str]) -
             continue
         written = put_file([ran.node], path, changed.encode(), int(mode, 8), _TIMEOUT_S)[0]
         if written.code:
-            problems[ran.node] = why(written)
+            problems[ran.node] = command_error_text(written)
     return problems

@@ -58,7 +58,7 @@ def set_failcount(backend: Backend, resource: str, node: str, value: str, operat
         name, counted = (counted[0], counted[1:]) if counted else (name, ())
         change_attribute(backend, node, name, value, "reboot")
     for name in counted:
-        _forget(backend, node, name)
+        _delete_failure_attributes(backend, node, name)
 
 
 def _interval_ms(text: str) -> int:
@@ -69,7 +69,7 @@ def _interval_ms(text: str) -> int:
         raise ActionError(exit_codes.INVALID_PARAMETER, text) from None
 
 
-def _forget(backend: Backend, node: str, name: str) -> None:
+def _delete_failure_attributes(backend: Backend, node: str, name: str) -> None:
     change_attribute(backend, node, name, None, "reboot")
     change_attribute(backend, node, name.replace(FAIL_COUNT, LAST_FAILURE, 1), None, "reboot")
 
@@ -84,4 +84,4 @@ def delete_failcount(backend: Backend, resource: str, node: str, operation: str 
         return
     for where, name, _ in failcounts_of(backend.parsed(), resource, node):
         if (not operation and interval_ms < 0) or failures_of((name,), "", operation, interval_ms):
-            _forget(backend, where, name)
+            _delete_failure_attributes(backend, where, name)

@@ -16,7 +16,7 @@ from manage.backend import Backend, BackendError
 from manage.status.reader import read_status
 
 
-def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
+def clean_up_failures(backend: Backend, resource: str, node: str = "") -> None:
     """Clear a resource's failures on one node or on all nodes. Raises ActionError or BackendError.
 
     A live cluster waits for operations in flight and then probes the resource again. In a file, the failed operations
@@ -25,7 +25,7 @@ def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
     copy = read_copy(backend)
     check_resource(copy, resource)
     if not backend.live:
-        _forget_in_status(backend, copy.cib, resource, node)
+        _clear_in_file(backend, copy.cib, resource, node)
         return
     under_way = read_status(backend.parsed()).under_way
     try:
@@ -34,7 +34,7 @@ def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-def _forget_in_status(backend: Backend, cib: Element, resource: str, node: str) -> None:
+def _clear_in_file(backend: Backend, cib: Element, resource: str, node: str) -> None:
     after = clone(cib)
     element = next((each for each in descendants(after) if each.get("id") == resource), None)
     inside = {each.get("id", "") for each in descendants(element)} if element is not None else set()

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from msgspec import Struct
 
-_BOARDS = ("dev/ipmi0", "dev/ipmi/0", "dev/ipmidev/0")
+_BMC_DEVICES = ("dev/ipmi0", "dev/ipmi/0", "dev/ipmidev/0")
 """The device files that indicate a BMC."""
-_BOARD_OF = (("Dell", "fence_idrac"), ("HPE", "fence_ilo5"), ("HP", "fence_ilo4"), ("LENOVO", "fence_imm"))
+_BMC_AGENT_BY_VENDOR = (("Dell", "fence_idrac"), ("HPE", "fence_ilo5"), ("HP", "fence_ilo4"), ("LENOVO", "fence_imm"))
 _AZURE = "7783-7084-3265-9085-8269-3286-77"
 """The chassis asset tag that distinguishes Azure machines from other Hyper-V guests."""
 _MACHINES = (
@@ -43,17 +43,17 @@ class SuitableAgent(Struct, frozen=True):
         return _WIZARDS.get(self.agent, "")
 
 
-def choices(root: Path = Path("/")) -> list[SuitableAgent]:
+def suggest_agents(root: Path = Path("/")) -> list[SuitableAgent]:
     """Return the fence agents that suit this machine, best match first. `root` is the filesystem root."""
-    return [*_boards(root), *_machines(root), *_disks(root)]
+    return [*_bmc_agents(root), *_machines(root), *_disks(root)]
 
 
-def _boards(root: Path) -> Iterator[SuitableAgent]:
-    device = next((each for each in _BOARDS if (root / each).exists()), None)
+def _bmc_agents(root: Path) -> Iterator[SuitableAgent]:
+    device = next((each for each in _BMC_DEVICES if (root / each).exists()), None)
     if device is None:
         return
     vendor = _firmware(root, "sys_vendor")
-    agent = next((agent for maker, agent in _BOARD_OF if vendor.startswith(maker)), "fence_ipmilan")
+    agent = next((agent for maker, agent in _BMC_AGENT_BY_VENDOR if vendor.startswith(maker)), "fence_ipmilan")
     yield SuitableAgent(agent, f"this machine has a BMC for IPMI (/{device}{f', {vendor}' if vendor else ''})")
 
 

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from manage.actions.device_queries import run_locally
 from manage.agents.metadata import AgentMetadata, AgentParameter
-from manage.configuration.agents_check import GIVEN_BY_THE_CLUSTER, belongs_to_one_machine
+from manage.configuration.agents_check import CLUSTER_SUPPLIED_PARAMETERS, is_bmc_agent
 from manage.ground.errors import did_you_mean
 from manage.language.words import quote
 from stonith.checkup import Checkup
@@ -23,11 +23,11 @@ PLUG = "plug"
 MONITOR = "op monitor interval=5min timeout=60s"
 
 
-class WrongValue(ValueError):
+class InvalidDeviceArgument(ValueError):
     """A fence device argument is malformed, or names an unknown parameter or node."""
 
 
-class Given(Struct):
+class DeviceArguments(Struct):
     """The device parameters that the user supplied, for all nodes and for individual nodes."""
 
     common: dict[str, str]
@@ -39,28 +39,28 @@ class Given(Struct):
         return self.own.get(node, {}).get(name) or self.common.get(name, "")
 
 
-def parse(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -> Given:
+def parse(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -> DeviceArguments:
     """Read `NAME=VALUE` and `NODE:NAME=VALUE`. Raises WrongValue."""
     known = [parameter.name for parameter in metadata.parameters]
-    given = Given({}, {})
+    given = DeviceArguments({}, {})
     for word in words:
         name, equals, value = word.partition("=")
         node, colon, own = name.rpartition(":")
         if not equals:
-            raise WrongValue(f"'{word}': expected NAME=VALUE, or NODE:NAME=VALUE for one node")
+            raise InvalidDeviceArgument(f"'{word}': expected NAME=VALUE, or NODE:NAME=VALUE for one node")
         if own not in known and not own.startswith("pcmk_"):
-            raise WrongValue(f"'{own}': {metadata.name} has no such parameter{did_you_mean(own, known)}")
+            raise InvalidDeviceArgument(f"'{own}': {metadata.name} has no such parameter{did_you_mean(own, known)}")
         if not colon:
             given.common[own] = value
             continue
         found = next((each for each in nodes if is_same_node(each, node)), None)
         if found is None:
-            raise WrongValue(f"'{word}': there is no node '{node}'{did_you_mean(node, list(nodes))}")
+            raise InvalidDeviceArgument(f"'{word}': there is no node '{node}'{did_you_mean(node, list(nodes))}")
         given.own.setdefault(found, {})[own] = value
     return given
 
 
-class OpenParameter(Struct, frozen=True):
+class MissingParameter(Struct, frozen=True):
     """A device parameter that has no value yet. `node` is empty if the parameter applies to all nodes."""
 
     name: str
@@ -69,26 +69,28 @@ class OpenParameter(Struct, frozen=True):
     required: bool
 
 
-def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[OpenParameter]:
+def questions(metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[MissingParameter]:
     """Return the parameters that the user still has to supply, with address and credentials first."""
-    own_address = belongs_to_one_machine(metadata)
-    found: list[OpenParameter] = []
+    own_address = is_bmc_agent(metadata)
+    found: list[MissingParameter] = []
     for parameter in sorted(metadata.parameters, key=_rank):
-        needed = parameter.required and parameter.name not in GIVEN_BY_THE_CLUSTER
+        needed = parameter.required and parameter.name not in CLUSTER_SUPPLIED_PARAMETERS
         if parameter.deprecated or not (needed or parameter.name in USUAL):
             continue
         about = parameter.short or parameter.name
         if own_address and parameter.name == "ip":
             found += [
-                OpenParameter("ip", node, f"{about} (BMC of {node})", required=True)
+                MissingParameter("ip", node, f"{about} (BMC of {node})", required=True)
                 for node in nodes
                 if not given.value(node, "ip")
             ]
         elif not given.common.get(parameter.name) and not all(given.value(node, parameter.name) for node in nodes):
-            found.append(OpenParameter(parameter.name, "", about, needed))
+            found.append(MissingParameter(parameter.name, "", about, needed))
     if not own_address and not any(name in given.common for name in ("pcmk_host_map", "pcmk_host_list")):
         found += [
-            OpenParameter(PLUG, node, f"Plug or name of {node} on the fence device (default: {node})", required=False)
+            MissingParameter(
+                PLUG, node, f"Plug or name of {node} on the fence device (default: {node})", required=False
+            )
             for node in nodes
             if any(parameter.name == PLUG for parameter in metadata.parameters) and not given.value(node, PLUG)
         ]
@@ -99,9 +101,9 @@ def _rank(parameter: AgentParameter) -> int:
     return USUAL.index(parameter.name) if parameter.name in USUAL else len(USUAL)
 
 
-def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[Device]:
+def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[Device]:
     """Return one device per node if the agent controls a BMC, otherwise one device for all nodes."""
-    if belongs_to_one_machine(metadata):
+    if is_bmc_agent(metadata):
         return [
             Device(f"fence-{node}", agent, {**given.common, **given.own.get(node, {}), "pcmk_host_list": node})
             for node in nodes
@@ -114,7 +116,7 @@ def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: Gi
     return [Device("fencing", agent, common)]
 
 
-def try_out(made: Sequence[Device], nodes: Sequence[str]) -> list[DeviceAnswer]:
+def check_devices_locally(made: Sequence[Device], nodes: Sequence[str]) -> list[DeviceAnswer]:
     """Check from this node that the devices respond and can report each node's power status."""
     checkup = Checkup(DevicesChanged(tuple(made)), "", nodes, ())
     run_locally(checkup)

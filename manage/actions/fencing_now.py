@@ -14,7 +14,7 @@ from stonith.device import FenceAction
 
 _OUTCOME_S = 180
 """How long to wait for the device to finish after the DC is lost."""
-_LOOK_S = 0.5
+_POLL_S = 0.5
 """The polling interval."""
 _CLOCK_SKEW_S = 5
 """The tolerance for another node's timestamps. Older records may arrive late, and confirm nothing."""
@@ -42,7 +42,7 @@ def _result_from_history(
     client: Client, target: str, action: FenceAction, earlier: set[FenceRecord], since: float
 ) -> str:
     """Wait for a new record of the action. Only a successful record counts as confirmation. Raises ClientError."""
-    for _ in range(int(_OUTCOME_S / _LOOK_S)):
+    for _ in range(int(_OUTCOME_S / _POLL_S)):
         records = [each for each in client.fence_history(target) if each.action == action and each not in earlier]
         if done := next((each for each in records if each.state.succeeded and each.completed_at >= since), None):
             return f"{target} was fenced ({action}) by {done.device}"
@@ -50,7 +50,7 @@ def _result_from_history(
         failed = next((each for each in records if each.state.failed and each.origin != target), None)
         if failed is not None and all(each.state.is_over for each in records):
             raise ClientError(exit_codes.ERROR, f"{target} could not be fenced: {failed.reason}")
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)
     text = f"The DC was lost before it replied, and it is unknown whether {target} was fenced"
     raise ClientError(exit_codes.NO_SUCH, text, (f"Check the result with: stonith_admin --history {target}",))
 
@@ -74,4 +74,4 @@ def _wait_for_another_view(client: Client, view: int) -> None:
     """Wait for a membership change. Until then, the cluster appears idle because recovery has not begun."""
     until = time.monotonic() + _NOTICED_S
     while client.state().view == view and time.monotonic() < until:
-        time.sleep(_LOOK_S)
+        time.sleep(_POLL_S)

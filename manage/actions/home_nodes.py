@@ -29,7 +29,7 @@ class Placed(Struct, frozen=True):
     node: str
     home: str
 
-    def is_of(self, share: Share) -> bool:
+    def belongs_to(self, share: Share) -> bool:
         """Return whether the resource belongs to the given class (all, local or foreign) on its current node."""
         return share == "all" or (self.node == self.home) == (share == "local")
 
@@ -42,7 +42,7 @@ def placed(copy: WorkingCopy) -> list[Placed]:
 def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     """Move this node's resources away and return their names. Raises ActionError if no other node is available."""
     status = read_status(copy.document)
-    leaving = [each for each in _placed(copy, status) if each.node == here and each.is_of(share)]
+    leaving = [each for each in _placed(copy, status) if each.node == here and each.belongs_to(share)]
     others = _ready(status)
     after = [name for name in others if name > here] + [name for name in others if name < here]
     if leaving and not after:
@@ -55,7 +55,7 @@ def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
 def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     """Move other nodes' resources here and return their names. Raises ActionError if this node is unavailable."""
     status = read_status(copy.document)
-    coming = [each for each in _placed(copy, status) if each.node not in ("", here) and each.is_of(share)]
+    coming = [each for each in _placed(copy, status) if each.node not in ("", here) and each.belongs_to(share)]
     if coming and here not in _ready(status):
         raise ActionError(
             exit_codes.NO_HOST,

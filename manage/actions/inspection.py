@@ -15,7 +15,7 @@ from ipc import exit_codes
 from ipc.decoding import from_json
 from ipc.directories import NodeDirectories
 from manage.actions.machine_requests import CONNECT_S, JoinedMachine, NoAnswer, ask_machine, joined_machines
-from manage.actions.other_nodes import is_here
+from manage.actions.other_nodes import is_local_node
 from manage.status.activity import active_nodes
 
 
@@ -34,7 +34,7 @@ def inspect_node(document: Document, node: str, topic: str = "surroundings", que
         return inspect_machine(machine, request)
     except ClientError:
         # A guest may be reachable only from its host, so try the member that holds the connection.
-        for member in (each for each in active_nodes(document.root, node) if not is_here(each)):
+        for member in (each for each in active_nodes(document.root, node) if not is_local_node(each)):
             with suppress(ClientError, msgspec.MsgspecError), Client.connect() as client:
                 output = client.look_around(member, "relay", msgspec.json.encode((machine, request)))
                 return from_json(output.out, Inspected)

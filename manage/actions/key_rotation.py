@@ -12,11 +12,11 @@ from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import FilesChanged
 from heartbeat.config.authkeys import KEY_ID_MAX
-from heartbeat.crypto.key_box import close_box, new_secret
+from heartbeat.crypto.key_box import new_secret, wrap_key
 from heartbeat.file_changes import AddKey, DropKeys, FileChange, KeyBox, Keys, SealWith
 from ipc import exit_codes
 
-AGAIN = "the nodes can still communicate. Fix the problem and run the command again"
+RETRY_ADVICE = "the nodes can still communicate. Fix the problem and run the command again"
 
 
 def rotate_key(client: Client, on_progress: Callable[[str], None]) -> tuple[str, ...]:
@@ -29,7 +29,7 @@ def rotate_key(client: Client, on_progress: Callable[[str], None]) -> tuple[str,
         number = free_number(members.values())
         assert number is not None, "one key is left"
     secret = new_secret()
-    boxes = tuple(KeyBox(node, close_box(secret, keys.lock)) for node, keys in members.items())
+    boxes = tuple(KeyBox(node, wrap_key(secret, keys.lock)) for node, keys in members.items())
     names = ", ".join(members)
     steps: tuple[tuple[FileChange, str], ...] = (
         (AddKey(number, boxes), f"added key {number} on {names}"),
@@ -38,7 +38,7 @@ def rotate_key(client: Client, on_progress: Callable[[str], None]) -> tuple[str,
     )
     off: tuple[str, ...] = ()
     for change, text in steps:
-        off = _everywhere(client.change_files(change))
+        off = _require_success(client.change_files(change))
         on_progress(text)
     return off
 
@@ -54,17 +54,17 @@ def free_number(members: Iterable[Keys]) -> int | None:
 def _drop_unused(client: Client, members: dict[str, Keys]) -> None:
     """Remove the keys that interrupted rotations left behind, to free their numbers."""
     sealing = next(iter(members.values())).sealing
-    _everywhere(client.change_files(SealWith(sealing)))
-    _everywhere(client.change_files(DropKeys(sealing)))
+    _require_success(client.change_files(SealWith(sealing)))
+    _require_success(client.change_files(DropKeys(sealing)))
 
 
 def _keys(answer: FilesChanged) -> dict[str, Keys]:
-    _everywhere(answer)
+    _require_success(answer)
     return {each.node: each.taken.keys for each in answer.members if each.taken.keys is not None}
 
 
-def _everywhere(answer: FilesChanged) -> tuple[str, ...]:
+def _require_success(answer: FilesChanged) -> tuple[str, ...]:
     """Raise ClientError if the change failed on any member. Otherwise return the offline nodes."""
     if answer.problems:
-        raise ClientError(exit_codes.ERROR, f"key rotation failed on some nodes, but {AGAIN}", answer.problems)
+        raise ClientError(exit_codes.ERROR, f"key rotation failed on some nodes, but {RETRY_ADVICE}", answer.problems)
     return answer.off

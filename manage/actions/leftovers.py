@@ -11,14 +11,14 @@ from crmd.client import ClientError
 from crmd.messages import Done
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.nodes import forget_node_status, node_element, remove_node
+from manage.actions.nodes import delete_node_status, node_element, remove_node
 from manage.actions.parameters import find_resource
 from manage.backend import Backend
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import did_you_mean
 
-_WHOLES = ("group", "clone", "master")
+_PARENT_TAGS = ("group", "clone", "master")
 
 
 def check_resource(copy: WorkingCopy, name: str) -> None:
@@ -26,19 +26,19 @@ def check_resource(copy: WorkingCopy, name: str) -> None:
     try:
         find_resource(copy, name)
     except ActionError as error:
-        left = resources_left(copy)
+        left = resources_in_status(copy)
         if base_name(name) not in left:
             hint = "" if did_you_mean(name, copy.names(*RESOURCES)) else did_you_mean(name, sorted(left))
             raise ActionError(error.rc, error.text + hint) from None
 
 
-def cleaned_with(copy: WorkingCopy, name: str) -> str:
+def cleanup_scope(copy: WorkingCopy, name: str) -> str:
     """Return the outermost group or clone of a resource, which an unforced cleanup covers as in Pacemaker.
 
     One member's failure is often caused by another member. A cleanup does not extend to an enclosing bundle.
     """
     element = copy.find(base_name(name))
-    while element is not None and (parent := parent_of(element)) is not None and parent.tag in _WHOLES:
+    while element is not None and (parent := parent_of(element)) is not None and parent.tag in _PARENT_TAGS:
         element, name = parent, parent.get("id", "")
     return name
 
@@ -48,7 +48,7 @@ def clean_up(copy: WorkingCopy, name: str, ask: Callable[[str], Done], *, alone:
 
     Return the name that was cleaned up and the reply. Raises ClientError.
     """
-    whole = name if alone else cleaned_with(copy, name)
+    whole = name if alone else cleanup_scope(copy, name)
     try:
         return whole, ask(whole)
     except ClientError as error:
@@ -57,7 +57,7 @@ def clean_up(copy: WorkingCopy, name: str, ask: Callable[[str], Done], *, alone:
     return name, ask(name)
 
 
-def resources_left(copy: WorkingCopy) -> set[str]:
+def resources_in_status(copy: WorkingCopy) -> set[str]:
     """Return the resources in the status section, without clone instance numbers."""
     return {base_name(each) for state in _states(copy) for each in _resources_in(state)}
 
@@ -82,7 +82,7 @@ def remove_node_everywhere(backend: Backend, name: str, force: bool = False) -> 
         if not left:
             raise
         identifier = name
-    forget_node_status(backend, identifier, identifier)
+    delete_node_status(backend, identifier, identifier)
 
 
 def _states(copy: WorkingCopy) -> list[Element]:

@@ -9,17 +9,17 @@ from msgspec import Struct
 
 from cib.catalogue.runners import is_of_pacekeeper
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.move_constraints import ban, clear, for_the_whole, prefer
+from manage.actions.move_constraints import ban, clear, parent_scope_notice, prefer
 from manage.actions.parameters import find_resource
-from manage.actions.waiting import OperationFailed, StillToDo, wait_until_idle
+from manage.actions.waiting import OperationFailed, PendingActions, wait_until_idle
 from manage.backend import Backend
 from manage.configuration.plan import destinations_of, interruptions, steps_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.remedy import Remedy, remedy
-from manage.simulation.explanation import text_lines, ways_out
+from manage.simulation.explanation import remedies_for, text_lines
 from manage.status.activity import placed_on
 from pengine.explain.resource import explain
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 
@@ -39,7 +39,7 @@ class Constrained(Struct, frozen=True):
     @property
     def remedy(self) -> Remedy:
         """The advice for removing the constraint."""
-        return remedy(CLEARING, self.resource, text="To remove the constraint, run {}")
+        return remedy(CLEAR_COMMAND, self.resource, text="To remove the constraint, run {}")
 
     @property
     def text(self) -> str:
@@ -71,9 +71,11 @@ def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, for
     """
     name = find_resource(copy, resource).get("id", "")
     here = placed_on(copy.cib, name)
-    whole = for_the_whole(copy, name)
+    whole = parent_scope_notice(copy, name)
     if not node:
-        return Constrained(name, ban(copy, name, _only(name, here, "to move it to"), end=end), here[0], end, whole)
+        return Constrained(
+            name, ban(copy, name, _single_node(name, here, "to move it to"), end=end), here[0], end, whole
+        )
     if here == [node] and not force:
         raise ActionError(
             1, f"'{name}' is already running on {node}. To pin it there, run 'crm resource move {name} {node} force'"
@@ -91,35 +93,35 @@ def check_move(copy: WorkingCopy, moved: Constrained, node: str) -> None:
     if nodes and (not node or node in nodes):
         return
     where = f"on {node}" if node else "anywhere else"
-    state = unpack(data, zone_here(), as_run=is_of_pacekeeper(data.root))
+    state = unpack(data, process_zone(), as_run=is_of_pacekeeper(data.root))
     explanation = explain(schedule(state, int(time.time()), complete=True).cluster, moved.resource, node or None)
     reason = text_lines(explanation)[0]
-    ways = (way for part in explanation.parts for way in ways_out(part, on_one_node=bool(node)))
-    details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEARING))
+    ways = (way for part in explanation.parts for way in remedies_for(part, on_one_node=bool(node)))
+    details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEAR_COMMAND))
     raise ActionError(1, f"'{moved.resource}' was not moved: it would not run {where}: {reason}", details)
 
 
-CLEARING = "crm resource clear"
+CLEAR_COMMAND = "crm resource clear"
 """The command that removes move and ban constraints."""
 
 
-def keep_from(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -> Constrained:
+def ban_from_node(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -> Constrained:
     """Ban a resource from `node`, or from its current node. Raises ActionError."""
     name = find_resource(copy, resource).get("id", "")
-    node = node or _only(name, placed_on(copy.cib, name), "to ban it from")
-    return Constrained(name, ban(copy, name, node, end=end), end=end, whole=for_the_whole(copy, name))
+    node = node or _single_node(name, placed_on(copy.cib, name), "to ban it from")
+    return Constrained(name, ban(copy, name, node, end=end), end=end, whole=parent_scope_notice(copy, name))
 
 
-def _only(resource: str, nodes: list[str], wanted: str) -> str:
+def _single_node(resource: str, nodes: list[str], wanted: str) -> str:
     if len(nodes) != 1:
         raise ActionError(1, f"'{resource}' is running on {', '.join(nodes) or 'no node'}: specify the node {wanted}")
     return nodes[0]
 
 
-def settle(
+def finish_move(
     backend: Backend,
     resource: str,
-    on_progress: Callable[[StillToDo | OperationFailed], None],
+    on_progress: Callable[[PendingActions | OperationFailed], None],
     *,
     node: str = "",
     left: str = "",

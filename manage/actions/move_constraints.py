@@ -69,7 +69,7 @@ def _drop(copy: WorkingCopy, identifiers: list[str]) -> list[str]:
 
 def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, score: str, role: str, end: str) -> None:
     section = section_for(copy.document, "rsc_location")
-    named, add = Nesting.of(copy.root).nameable(resource), copy.document.add
+    named, add = Nesting.of(copy.root).constraint_target(resource), copy.document.add
     if not end:
         add(
             section,
@@ -95,7 +95,7 @@ def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, sco
 def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
     """Create a `cli-prefer-` constraint for a node, remove any ban from that node, and return the new ID."""
     node = _checked_node(copy, node)
-    made = _made_for(copy, resource)
+    made = _move_constraints_of(copy, resource)
     others = [each.get("id", "") for each in made if each.get("id", "").startswith(_PREFER) or node_of(each) == node]
     _drop(copy, [f"cli-prefer-{resource}", f"cli-ban-{resource}-on-{node}", *others])
     _constrain(copy, f"cli-prefer-{resource}", resource, node, "INFINITY", role, end)
@@ -111,10 +111,10 @@ def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end:
     return identifier
 
 
-def ban_for_now(copy: WorkingCopy, resource: str, node: str) -> str:
+def ban_for_restart(copy: WorkingCopy, resource: str, node: str) -> str:
     """Create a temporary ban for a restart, independent of other bans, and return its ID.
 
-    `lift` removes it. If the caller dies first, it is reported and cleared like any other ban.
+    `lift_ban` removes it. If the caller dies first, it is reported and cleared like any other ban.
     """
     identifier = f"{_BAN}{resource}-on-{node}-for-restart"
     _drop(copy, [identifier])
@@ -122,7 +122,7 @@ def ban_for_now(copy: WorkingCopy, resource: str, node: str) -> str:
     return identifier
 
 
-def lift(copy: WorkingCopy, identifier: str) -> None:
+def lift_ban(copy: WorkingCopy, identifier: str) -> None:
     """Remove one ban."""
     _drop(copy, [identifier])
 
@@ -131,17 +131,19 @@ def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
     """Remove a resource's move and ban constraints, optionally for one node only. Return their IDs."""
     if node:
         node = _checked_node(copy, node)
-    return _drop(copy, [each.get("id", "") for each in _made_for(copy, resource) if node in ("", node_of(each))])
+    return _drop(
+        copy, [each.get("id", "") for each in _move_constraints_of(copy, resource) if node in ("", node_of(each))]
+    )
 
 
-def _made_for(copy: WorkingCopy, resource: str) -> list[Element]:
+def _move_constraints_of(copy: WorkingCopy, resource: str) -> list[Element]:
     """Return the move and ban constraints of a resource or its enclosing clone, even if it was renamed since."""
-    names = (resource, Nesting.of(copy.root).nameable(resource))
+    names = (resource, Nesting.of(copy.root).constraint_target(resource))
     constraints = children(section_for(copy.document, "rsc_location"))
     return [each for each in constraints if each.get("rsc") in names and each.get("id", "").startswith((_PREFER, _BAN))]
 
 
-def for_the_whole(copy: WorkingCopy, resource: str) -> str:
+def parent_scope_notice(copy: WorkingCopy, resource: str) -> str:
     """Return a notice if a move or ban applies to the resource's parent, otherwise an empty string."""
     why = Nesting.of(copy.root).why_hidden(resource)
     return f"{why}, so the constraint applies to that parent resource" if why else ""

@@ -184,7 +184,7 @@ def remove_node(copy: WorkingCopy, name: str) -> None:
         copy.document.remove(node)
 
 
-def forget_node_status(backend: Backend, identifier: str, name: str) -> None:
+def delete_node_status(backend: Backend, identifier: str, name: str) -> None:
     """Delete a node's entry from the status section."""
     backend.apply([Request(op="delete", xpath=f"/cib/status/node_state[@uname='{name}']", multiple=True)])
 

@@ -28,13 +28,13 @@ from manage.backend import Backend, BackendError, FileBackend
 _CONNECT_S_MAX = 10
 _REFUSED = 255
 """The exit status of ssh when it could not run the command."""
-AT_ONCE = 16
-GIVEN_BYTES_MAX = 4 << 20
+PARALLEL_NODES_MAX = 16
+STDIN_BYTES_MAX = 4 << 20
 """Larger input is sent over ssh, because it would delay the cluster's own messages."""
 _NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.PROTOCOL)
 
 
-class NoWay(Exception):
+class ClusterTransportUnavailable(Exception):
     """A command could not be sent over the cluster connections. The text is empty if the cluster is stopped here."""
 
 
@@ -48,12 +48,12 @@ class NodeResult(Struct, frozen=True):
     reached: bool = True
 
 
-def why(ran: NodeResult) -> str:
+def command_error_text(ran: NodeResult) -> str:
     """Return a failed command's error output as one line, or its exit code if there was none."""
     return " ".join(ran.err.split()) or f"exit code {ran.code}"
 
 
-def is_here(node: str) -> bool:
+def is_local_node(node: str) -> bool:
     """Return whether a node name refers to this machine."""
     return node in (os.uname().nodename, os.uname().nodename.partition(".")[0], "localhost")
 
@@ -86,37 +86,41 @@ def run_on(
 
     `given` is the standard input. Set `by_ssh` if the command stops the cluster services or must outlive them.
     """
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        return list(pool.map(lambda node: _run_anyhow(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
+        return list(pool.map(lambda node: _run_with_fallback(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
 
 
 def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> NodeResult:
-    """Run a command on a member over the cluster connections, writing its output to `out`. Raises `NoWay`."""
-    if names_server() or len(given) > GIVEN_BYTES_MAX:
-        raise NoWay(
-            "this machine is not a cluster node" if names_server() else f"the input exceeds {GIVEN_BYTES_MAX >> 20} MiB"
+    """Run a command on a member over the cluster connections, writing its output to `out`. Raises
+    `ClusterTransportUnavailable`.
+    """
+    if names_server() or len(given) > STDIN_BYTES_MAX:
+        raise ClusterTransportUnavailable(
+            "this machine is not a cluster node" if names_server() else f"the input exceeds {STDIN_BYTES_MAX >> 20} MiB"
         )
     is_sent = False
     try:
         with Client.connect() as client:
             if refusal := why_no_commands(client.messaging()):
-                raise NoWay(refusal)
+                raise ClusterTransportUnavailable(refusal)
             is_sent = True
             done = client.run(node, command, given, round(timeout_s * 1000), out)
     except ClientError as error:
         if not is_sent or error.rc in _NOT_RUN:
-            raise NoWay("" if isinstance(error, NotConnected) else error.text) from error
+            raise ClusterTransportUnavailable("" if isinstance(error, NotConnected) else error.text) from error
         return NodeResult(node, _REFUSED, "", f"it is unknown whether the command ran: {error.text}")
     return NodeResult(node, done.code, "", done.err.decode(errors="replace"))
 
 
-def _run_anyhow(node: str, command: Sequence[str], timeout_s: float, given: bytes, *, by_ssh: bool) -> NodeResult:
-    if by_ssh or is_here(node):
+def _run_with_fallback(
+    node: str, command: Sequence[str], timeout_s: float, given: bytes, *, by_ssh: bool
+) -> NodeResult:
+    if by_ssh or is_local_node(node):
         return _run(node, command, timeout_s, given)
     out = io.BytesIO()
     try:
         ran = through_cluster(node, command, timeout_s, given, out)
-    except NoWay as refusal:
+    except ClusterTransportUnavailable as refusal:
         ran = _run(node, command, timeout_s, given)
         return (
             ran
@@ -134,7 +138,7 @@ def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout
 
 
 def _run(node: str, command: Sequence[str], timeout_s: float, given: bytes) -> NodeResult:
-    here = is_here(node)
+    here = is_local_node(node)
     whole = list(command) if here else over_ssh(node, command)
     try:
         done = subprocess.run(whole, input=given, capture_output=True, timeout=timeout_s, check=False)

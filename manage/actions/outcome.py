@@ -8,24 +8,24 @@ from collections.abc import Collection
 from msgspec import Struct
 
 from manage.backend import Backend
-from manage.status.live_parts import live_parts
+from manage.status.live_parts import query_controller_status
 from manage.status.model import FailureView
-from manage.status.served import read_served
+from manage.status.served import read_status_with_services
 from manage.status.service_words import headline
-from pengine.explain.service_values import Service, failure_words
+from pengine.explain.service_values import Service, failure_description
 
 SERVICES_MAX = 20
 """The maximum number of healthy services to list. The rest are only counted."""
 
 
-class Before(Struct, frozen=True):
+class StateBeforeChange(Struct, frozen=True):
     """The CIB as it was before a change. It is parsed only when a comparison is needed."""
 
     data: bytes
     at: int
 
     @classmethod
-    def now(cls, backend: Backend) -> Before:
+    def now(cls, backend: Backend) -> StateBeforeChange:
         """Capture the current CIB. Raises BackendError."""
         return cls(backend.read(), int(time.time()))
 
@@ -40,19 +40,19 @@ class ChangeOutcome(Struct, frozen=True):
     others: list[str]
 
 
-def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) -> ChangeOutcome:
+def outcome(backend: Backend, before: StateBeforeChange, promised: Collection[str] = ()) -> ChangeOutcome:
     """Compare the cluster with its state before a change. Raises BackendError or CibError.
 
     `promised` lists the primitives that were predicted to run.
     """
-    then, now = read_served(before.data, before.at), read_served(backend.parsed())
-    live = live_parts(backend)
+    then, now = read_status_with_services(before.data, before.at), read_status_with_services(backend.parsed())
+    live = query_controller_status(backend)
     known = {(each.node, each.key, each.call) for each in then.failures}
     failed = [each for each in now.failures if (each.node, each.key, each.call) not in known]
     fencings = [each for each in live.fencing if each.why and each.asked >= before.at] if live is not None else []
     lost = {each.name for each in then.nodes if each.unclean}
     fencings = [each for each in fencings if each.target not in lost]
-    mishaps = [_in_words(each) for each in failed if not each.interval_ms]
+    mishaps = [_describe_failure(each) for each in failed if not each.interval_ms]
     mishaps += (f"{each.target} {each.state.verb} fenced: {each.why}" for each in reversed(fencings))
     earlier = {each.name: _gist(each) for each in then.services}
     touched = {each.resource.partition(":")[0] for each in failed}
@@ -69,13 +69,13 @@ def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) ->
     others = [headline(each, now.summary.updated) for each in changed if each.state not in ("down", "waits")]
     if len(others) > SERVICES_MAX:
         others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed; see 'crm status services'"]
-    noticed = [_in_words(each) for each in failed if each.interval_ms]
+    noticed = [_describe_failure(each) for each in failed if each.interval_ms]
     return ChangeOutcome(list(dict.fromkeys(mishaps)), [*noticed, *unserved], others)
 
 
-def _in_words(failure: FailureView) -> str:
+def _describe_failure(failure: FailureView) -> str:
     task = "probe" if (failure.task, failure.interval_ms) == ("monitor", 0) else failure.task
-    reason = failure_words(failure.reason, failure.rc, failure.status_code)
+    reason = failure_description(failure.reason, failure.rc, failure.status_code)
     return f"{task} of {failure.resource} failed on {failure.node}: {reason}"
 
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
 from manage.actions.editing import ActionError
-from manage.configuration.precedence import going_before, has_rule, in_order
+from manage.configuration.precedence import has_rule, in_order, override_notices
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import did_you_mean
@@ -39,7 +39,7 @@ def find_resource(copy: WorkingCopy, name: str) -> Element:
     return element
 
 
-def found_resource(copy: WorkingCopy, name: str) -> Element:
+def find_resource_for_tool(copy: WorkingCopy, name: str) -> Element:
     """Like `find_resource`, but with the error message of Pacemaker's tools. Raises ActionError."""
     try:
         return find_resource(copy, name)
@@ -62,7 +62,7 @@ def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> 
     return sorted(found, key=lambda each: has_rule(each[0]))
 
 
-def _meant(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
+def _pairs_to_change(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
     """Return the definitions that an update should change: all unconditional ones, or else the first
     conditional one.
     """
@@ -93,7 +93,7 @@ def set_parameter(
     `pair_id` select existing elements or name new ones.
     """
     resource = element.get("id", "")
-    meant = _meant(element, tag, name, set_id, pair_id)
+    meant = _pairs_to_change(element, tag, name, set_id, pair_id)
     for _, pair in meant:
         copy.document.set_attribute(pair, "value", value)
     if meant:
@@ -118,7 +118,7 @@ def delete_parameter(
     copy: WorkingCopy, element: Element, tag: str, name: str, set_id: str = "", pair_id: str = ""
 ) -> Written | None:
     """Delete a resource's parameter, meta attribute or utilization value. Return None if it was unset."""
-    meant = _meant(element, tag, name, set_id, pair_id)
+    meant = _pairs_to_change(element, tag, name, set_id, pair_id)
     for _, pair in meant:
         copy.document.remove(pair)
     if not meant:
@@ -152,4 +152,4 @@ def set_meta_of(
                 notices.append(f"{what} was kept and overrides the value for '{name}'")
     written = set_parameter(copy, element, "meta_attributes", attribute, value, join=True)
     assert written.value == value
-    return notices + going_before(element, "meta_attributes", attribute, value)
+    return notices + override_notices(element, "meta_attributes", attribute, value)

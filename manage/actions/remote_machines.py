@@ -8,9 +8,9 @@ from crmd.remote_access.files import CA, CA_KEY
 from crmd.remote_access.machines import DIRECTORY, MACHINE, MEMBER
 from ipc import exit_codes
 from ipc.modes import confine, make_directory
-from manage.certificates import NotSigned, fingerprint, issue, make_ca
+from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 _ORGANISATION = "Pacekeeper remote nodes"
 _COMMON_NAME_BYTES_MAX = 64
@@ -30,9 +30,9 @@ def provide_authority(config: Path) -> None:
         raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {directory}: {error.strerror}") from None
     if not ((directory / CA).exists() and (directory / CA_KEY).exists()):
         ca, key = make_ca(_ORGANISATION)
-        write_whole(directory / CA_KEY, key, 0o600)
-        write_whole(directory / CA, ca, 0o644)
-    write_whole(directory / MEMBER, _signed(directory, "member", server=False), 0o600)
+        write_atomically(directory / CA_KEY, key, 0o600)
+        write_atomically(directory / CA, ca, 0o644)
+    write_atomically(directory / MEMBER, _signed(directory, "member", server=False), 0o600)
 
 
 def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
@@ -43,7 +43,7 @@ def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
     return {CA: newest + end, MACHINE: own}, fingerprint(own)
 
 
-def successor(config: Path) -> tuple[str, dict[str, bytes]]:
+def create_replacement_ca(config: Path) -> tuple[str, dict[str, bytes]]:
     """Create a replacement CA, and return its certificate and the new member files. Raises Failure.
 
     The new CA file also contains the earlier CA certificates.
@@ -56,7 +56,7 @@ def successor(config: Path) -> tuple[str, dict[str, bytes]]:
 def _signed(directory: Path, name: str, *, server: bool) -> bytes:
     try:
         return issue(_read(directory / CA), _read(directory / CA_KEY), name, server=server)
-    except NotSigned as error:
+    except InvalidCertificate as error:
         text = f"cannot sign a certificate with {directory / CA_KEY} ({error}): copy {directory} from another node"
         raise Failure(exit_codes.CONFIG, text) from None
 

@@ -8,10 +8,10 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.move_constraints import ban_for_now, lift
+from manage.actions.move_constraints import ban_for_restart, lift_ban
 from manage.actions.parameters import delete_parameter, find_resource, get_parameter, set_meta_of, set_parameter
-from manage.actions.roles import left_alone
-from manage.actions.waiting import WAIT_LIMIT_MS, OperationFailed, StillToDo, wait_until_idle
+from manage.actions.roles import find_unmanaged
+from manage.actions.waiting import WAIT_LIMIT_MS, OperationFailed, PendingActions, wait_until_idle
 from manage.backend import Backend
 from manage.configuration.nesting import Nesting
 from manage.configuration.working_copy import WorkingCopy
@@ -40,13 +40,13 @@ class Adjusted(Struct, frozen=True):
     text: str
 
 
-Told = RestartStep | Adjusted | StillToDo | OperationFailed
+RestartProgress = RestartStep | Adjusted | PendingActions | OperationFailed
 
 
 def restart(
     backend: Backend,
     names: list[str],
-    on_progress: Callable[[Told], None],
+    on_progress: Callable[[RestartProgress], None],
     *,
     force: bool = False,
     may_remove: Callable[[str], bool] = lambda what: True,
@@ -60,14 +60,14 @@ def restart(
     backend.client()
     copy = read_copy(backend)
     instances = [name for name in names if find_resource(copy, name).get("id") != name]
-    places = {name: where_it_runs(copy, name)[0] for name in instances}
+    places = {name: require_active_nodes(copy, name)[0] for name in instances}
     if whole := [name for name in names if name not in places]:
-        _restart_whole(backend, whole, on_progress, force, may_remove, limit_ms)
+        _restart_everywhere(backend, whole, on_progress, force, may_remove, limit_ms)
     for name, node in places.items():
         restart_on(backend, name, node, on_progress, force=force, limit_ms=limit_ms)
 
 
-def where_it_runs(copy: WorkingCopy, name: str, node: str = "") -> list[str]:
+def require_active_nodes(copy: WorkingCopy, name: str, node: str = "") -> list[str]:
     """Return the nodes on which a resource is active. Raises ActionError if there are none, or `node` is not one."""
     nodes = active_nodes(copy.cib, name)
     if not nodes or (node and node not in nodes):
@@ -80,7 +80,7 @@ def restart_on(
     backend: Backend,
     name: str,
     node: str,
-    on_progress: Callable[[Told], None],
+    on_progress: Callable[[RestartProgress], None],
     *,
     force: bool = False,
     limit_ms: int = WAIT_LIMIT_MS,
@@ -91,7 +91,7 @@ def restart_on(
     """
     backend.client()
     copy = read_copy(backend)
-    nodes = where_it_runs(copy, name, node)
+    nodes = require_active_nodes(copy, name, node)
     given, name = name, find_resource(copy, name).get("id", "")
     if given != name and _instances_on(backend, name, node) > 1 and not force:
         text = (
@@ -100,7 +100,7 @@ def restart_on(
         )
         raise ActionError(exit_codes.UNSAFE, text)
     if active_nodes(copy.cib, name) == [node]:
-        _restart_whole(backend, [name], on_progress, force, lambda what: True, limit_ms)
+        _restart_everywhere(backend, [name], on_progress, force, lambda what: True, limit_ms)
         return
     nesting = Nesting.of(copy.root)
     whole = nesting.outermost(name)
@@ -115,17 +115,17 @@ def restart_on(
             "instead, or use --force"
         )
         raise ActionError(exit_codes.UNSAFE, text)
-    for found in left_alone(backend, [whole], node):
+    for found in find_unmanaged(backend, [whole], node):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
     named = (f"{name} on {node}",)
     on_progress(RestartStep("stopping", named))
-    ban = edit(backend, lambda copy: ban_for_now(copy, whole, node), force)
+    ban = edit(backend, lambda copy: ban_for_restart(copy, whole, node), force)
     try:
         wait_until_idle(backend, on_progress, limit_ms)
         has_stopped = node not in active_nodes(read_copy(backend).cib, name)
     finally:
         on_progress(RestartStep("starting", named))
-        edit(backend, lambda copy: lift(copy, ban), force)
+        edit(backend, lambda copy: lift_ban(copy, ban), force)
     wait_until_idle(backend, on_progress, limit_ms)
     if not has_stopped:
         raise ActionError(
@@ -146,15 +146,15 @@ def _instances_on(backend: Backend, name: str, node: str) -> int:
     )
 
 
-def _restart_whole(
+def _restart_everywhere(
     backend: Backend,
     names: list[str],
-    on_progress: Callable[[Told], None],
+    on_progress: Callable[[RestartProgress], None],
     force: bool,
     may_remove: Callable[[str], bool],
     limit_ms: int,
 ) -> None:
-    for found in left_alone(backend, names):
+    for found in find_unmanaged(backend, names):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
     copy = read_copy(backend)
     before = {name: get_parameter(find_resource(copy, name), _META, _ROLE) for name in names}
@@ -169,11 +169,11 @@ def _restart_whole(
         wait_until_idle(backend, on_progress, limit_ms)
     finally:
         on_progress(RestartStep("starting", tuple(names)))
-        edit(backend, lambda copy: _give_back(copy, before), force)
+        edit(backend, lambda copy: _restore_target_roles(copy, before), force)
     wait_until_idle(backend, on_progress, limit_ms)
 
 
-def _give_back(copy: WorkingCopy, roles: dict[str, str | None]) -> None:
+def _restore_target_roles(copy: WorkingCopy, roles: dict[str, str | None]) -> None:
     for name, value in roles.items():
         element = find_resource(copy, name)
         if value is None:

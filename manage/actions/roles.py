@@ -11,7 +11,7 @@ from manage.actions.parameters import find_resource, get_parameter, set_meta_of
 from manage.backend import Backend
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.remedy import Remedy, remedy
-from manage.status.activity import status_about
+from manage.status.activity import partial_status
 
 
 def set_promotion(
@@ -25,7 +25,7 @@ def set_promotion(
     return set_meta_of(copy, name, "target-role", "Promoted" if promoted else "Unpromoted", may_remove)
 
 
-class LeftAlone(Struct, frozen=True):
+class UnmanagedResource(Struct, frozen=True):
     """A resource that is unmanaged or in maintenance, with the reason and the remedy."""
 
     resource: str
@@ -38,9 +38,9 @@ class LeftAlone(Struct, frozen=True):
         return f"{self.why} until you run {self.remedy}"
 
 
-def left_alone(backend: Backend, names: list[str], on: str = "") -> list[LeftAlone]:
+def find_unmanaged(backend: Backend, names: list[str], on: str = "") -> list[UnmanagedResource]:
     """Return the named resources that are unmanaged or in maintenance. `on` restricts the check to one node."""
-    status = status_about(backend.parsed(), names)
+    status = partial_status(backend.parsed(), names)
     at_rest = {node.name for node in status.nodes if node.maintenance}
     views, found = list(status.resources), {}
     for view in views:  # The loop appends to this list.
@@ -56,5 +56,5 @@ def left_alone(backend: Backend, names: list[str], on: str = "") -> list[LeftAlo
             why, way = "it is in maintenance", remedy("crm resource maintenance", view.id, "off")
         else:
             why, way = "it is unmanaged", remedy("crm resource manage", view.id)
-        found[view.id] = LeftAlone(view.id, why, way)
+        found[view.id] = UnmanagedResource(view.id, why, way)
     return list(found.values())

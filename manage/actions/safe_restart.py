@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from cib.tree.xml import children
 from manage.actions.editing import ActionError, edit
 from manage.actions.parameters import find_resource
-from manage.actions.roles import left_alone
-from manage.actions.waiting import OperationFailed, StillToDo, wait_until_idle
+from manage.actions.roles import find_unmanaged
+from manage.actions.waiting import OperationFailed, PendingActions, wait_until_idle
 from manage.backend import Backend
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
@@ -40,14 +40,14 @@ def end_pause(copy: WorkingCopy, constraint: str) -> None:
         copy.document.remove(element)
 
 
-def restart_surely(
-    backend: Backend, names: Sequence[str], on_progress: Callable[[StillToDo | OperationFailed], None]
+def restart_with_expiring_ban(
+    backend: Backend, names: Sequence[str], on_progress: Callable[[PendingActions | OperationFailed], None]
 ) -> None:
     """Restart resources without changing their target-role. Raises ActionError and the errors of `edit`.
 
     The ban that stops them expires even if this process dies. In a CIB file, the resources are only stopped.
     """
-    for found in left_alone(backend, list(names)):
+    for found in find_unmanaged(backend, list(names)):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
     now = datetime.datetime.now(datetime.UTC)
     constraints = edit(backend, lambda copy: [pause(copy, name, now) for name in names])

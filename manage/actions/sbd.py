@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
-from manage.actions.other_nodes import NodeResult, run_on, why
+from manage.actions.other_nodes import NodeResult, command_error_text, run_on
 from stonith.sbd import SETTINGS, disks_of, read_settings, timeouts_in
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
@@ -17,7 +17,7 @@ DEFAULTS = {"watchdog": 5, "allocate": 2, "loop": 1, "msgwait": 10}
 POWER_TIMEOUT_S = 30
 """The timeout of fence_sbd when it receives no power_timeout, as on nodes that run an older version."""
 _TIMEOUT_S = 120.0
-_LOOK = 'pgrep -ax sbd; echo --; cat "$1"'
+_QUERY_SCRIPT = 'pgrep -ax sbd; echo --; cat "$1"'
 _WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: ")
 """Matches the process title of an SBD disk watcher."""
 
@@ -44,14 +44,16 @@ class Slot(Struct, frozen=True):
     sender: str
 
 
-def look(nodes: Sequence[str]) -> list[SbdDaemon]:
+def query_sbd_daemons(nodes: Sequence[str]) -> list[SbdDaemon]:
     """Return the state of the SBD daemon on each node."""
-    return [_watcher(ran) for ran in run_on(nodes, ["sh", "-c", _LOOK, "sh", SETTINGS], _TIMEOUT_S)]
+    return [_watcher(ran) for ran in run_on(nodes, ["sh", "-c", _QUERY_SCRIPT, "sh", SETTINGS], _TIMEOUT_S)]
 
 
 def _watcher(ran: NodeResult) -> SbdDaemon:
     if ran.code:
-        return SbdDaemon(ran.node, problem=why(ran) if ran.reached else f"unreachable: {why(ran)}")
+        return SbdDaemon(
+            ran.node, problem=command_error_text(ran) if ran.reached else f"unreachable: {command_error_text(ran)}"
+        )
     processes, _, text = ran.out.partition("--\n")
     return SbdDaemon(ran.node, tuple(_WATCHER.findall(processes)), read_settings(text))
 
@@ -61,7 +63,7 @@ def read_timeouts(node: str, disks: Iterable[str]) -> dict[str, dict[str, int]]:
     return {disk: timeouts_in(run_on([node], ["sbd", "-d", disk, "dump"], _TIMEOUT_S)[0].out) for disk in disks}
 
 
-def patience_for(msgwait_s: int) -> int:
+def power_timeout_for(msgwait_s: int) -> int:
     """Return the power_timeout that fence_sbd needs: 1.2 times msgwait, rounded up to seconds."""
     return -(-msgwait_s * 12 // 10)
 
@@ -71,10 +73,10 @@ def longest_wait(timeouts: Mapping[str, Mapping[str, int]]) -> int:
     return max((found.get("msgwait", 0) for found in timeouts.values()), default=0)
 
 
-def patience_of_disks(disks: Iterable[str]) -> int:
+def power_timeout_for_disks(disks: Iterable[str]) -> int:
     """Return the power_timeout for disks that this node can read, but at least the agent's default."""
     named = [disk.strip() for disk in disks if disk.strip()]
-    return max(POWER_TIMEOUT_S, patience_for(longest_wait(read_timeouts("localhost", named))))
+    return max(POWER_TIMEOUT_S, power_timeout_for(longest_wait(read_timeouts("localhost", named))))
 
 
 def read_slots(node: str, disk: str) -> list[Slot]:
@@ -88,4 +90,4 @@ def write_disk(node: str, disk: str, timeouts: Mapping[str, int]) -> str:
     """Initialise an SBD disk, destroying its content. Return an error message, or an empty string."""
     options = [word for name, value in timeouts.items() for word in (TIMEOUTS[name], str(value))]
     ran = run_on([node], ["sbd", *options, "-d", disk, "create"], _TIMEOUT_S)[0]
-    return why(ran) if ran.code else ""
+    return command_error_text(ran) if ran.code else ""

@@ -16,9 +16,9 @@ from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.modes import confine, make_directory
 from ipc.secret_files import NoSecret, read_secret, secret_path
-from manage.actions.other_nodes import NodeResult, is_here, run_on, why
+from manage.actions.other_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.ground.whole_files import write_atomically
 
 _T = TypeVar("_T")
 _TIMEOUT_S = 30.0
@@ -38,18 +38,18 @@ class Secret(Struct, frozen=True):
     @property
     def path(self) -> str:
         """The path of the secret's file, which is the same on all nodes. Raises Failure."""
-        return str(_told(lambda: secret_path(NodeDirectories.from_environment(), self.resource, self.name)))
+        return str(_convert_errors(lambda: secret_path(NodeDirectories.from_environment(), self.resource, self.name)))
 
     def read(self) -> str:
         """Return the value stored on this node. Raises Failure."""
-        return _told(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
+        return _convert_errors(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
 
     def write(self, value: str, nodes: Sequence[str]) -> list[str]:
         """Store the value locally and then on the other nodes. Return their errors; a local error raises Failure."""
         path = self.path
         _make_directory(path)
-        write_whole(path, value.encode(), 0o600)
-        others = [node for node in nodes if not is_here(node)]
+        write_atomically(path, value.encode(), 0o600)
+        others = [node for node in nodes if not is_local_node(node)]
         return _failures(run_on(others, ["sh", "-c", _WRITE, "sh", path], _TIMEOUT_S, value.encode()))
 
     def remove(self, nodes: Sequence[str]) -> list[str]:
@@ -63,11 +63,11 @@ class Secret(Struct, frozen=True):
             ours = sha256(file.read()).hexdigest()
         script = f'if [ -e "$1" ]; then sha256sum <"$1"; else echo {_ABSENT}; fi'
         found = {}
-        others = [node for node in nodes if not is_here(node)]
+        others = [node for node in nodes if not is_local_node(node)]
         for ran in run_on(others, ["sh", "-c", script, "sh", self.path], _TIMEOUT_S):
             output = ran.out.split()[:1]
             if ran.code:
-                found[ran.node] = f"could not be checked: {why(ran)}"
+                found[ran.node] = f"could not be checked: {command_error_text(ran)}"
             elif output == [_ABSENT]:
                 found[ran.node] = "the value is missing"
             else:
@@ -75,7 +75,7 @@ class Secret(Struct, frozen=True):
         return found
 
 
-def kept_secrets() -> list[Secret]:
+def stored_secrets() -> list[Secret]:
     """Return the secrets stored on this node, sorted. Raises Failure."""
     top = NodeDirectories.from_environment().state / "secrets"
     try:
@@ -104,7 +104,7 @@ def _failures(all_ran: list[NodeResult]) -> list[str]:
     return [f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}" for ran in all_ran if ran.code]
 
 
-def _told(read: Callable[[], _T]) -> _T:
+def _convert_errors(read: Callable[[], _T]) -> _T:
     try:
         return read()
     except NoSecret as error:

@@ -7,12 +7,12 @@ from ipc import exit_codes
 from manage.actions.editing import ActionError
 from manage.backend import Backend
 from manage.configuration.commit import Conflict, commit
-from manage.configuration.merge_documents import Clash, merged
+from manage.configuration.merge_documents import MergeConflict, merged
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import MASK, is_masked
 
 
-def take_back(backend: Backend, before: bytes, after: bytes) -> None:
+def revert_change(backend: Backend, before: bytes, after: bytes) -> None:
     """Revert the change that turned the CIB `before` into `after`.
 
     Raises ActionError if the same objects have changed since, and the errors of `commit`.
@@ -24,12 +24,12 @@ def take_back(backend: Backend, before: bytes, after: bytes) -> None:
         raise ActionError(exit_codes.TRY_AGAIN, text) from None
 
 
-def in_the_way(current: bytes, before: bytes, after: bytes) -> list[Clash]:
+def undo_conflicts(current: bytes, before: bytes, after: bytes) -> list[MergeConflict]:
     """Return the conflicts with later changes that prevent a change from being undone."""
     return merged(_reverse(before, after), parse_xml(current))[1]
 
 
-def contested(clash: Clash) -> list[str]:
+def conflicting_names(clash: MergeConflict) -> list[str]:
     """Return the names of the conflicting group members or options, or else the name of the whole object."""
     was, theirs, yours = (_parts(each) for each in (clash.was, clash.theirs, clash.yours))
     found = [
@@ -55,7 +55,7 @@ def _reverse(before: bytes, after: bytes) -> WorkingCopy:
     return WorkingCopy.between(parse_xml(after), parse_xml(before))
 
 
-def with_today_s_secrets(document: bytes, current: bytes) -> bytes:
+def with_current_secrets(document: bytes, current: bytes) -> bytes:
     """Return the document with its masked secrets replaced by the values in the current CIB."""
     root, known = parse_xml(document), _secrets(parse_xml(current))
     for pair in descendants(root):
@@ -70,7 +70,7 @@ def changed_secrets(before: bytes, after: bytes) -> list[str]:
     ours, theirs = _secrets(old), _secrets(new)
     changed = {key for key in {**ours, **theirs} if ours.get(key) != theirs.get(key)}
     found = [
-        _name_around(pair)
+        _owner_id(pair)
         for root in (old, new)
         for pair in descendants(root) if pair.tag == "nvpair" and pair.get("id") in changed
     ]  # fmt: skip
@@ -85,7 +85,7 @@ def _secrets(root: Element) -> dict[str, str]:
     }  # fmt: skip
 
 
-def _name_around(pair: Element) -> str:
+def _owner_id(pair: Element) -> str:
     """Return the ID of the object that contains an nvpair's attribute set."""
     around = parent_of(pair)
     holder = parent_of(around) if around is not None else None

@@ -25,7 +25,7 @@ def change_ticket(
     _apply(backend, [change(root, name, wanted, removed)])
 
 
-def forget_ticket(backend: Backend, root: Element, name: str, *, force: bool) -> None:
+def delete_ticket_state(backend: Backend, root: Element, name: str, *, force: bool) -> None:
     """Delete a ticket's state at this site. Raises ActionError if it is unknown, or granted and `force` is unset."""
     if not states(root, name):
         raise ActionError(exit_codes.NO_SUCH, f"No such ticket '{name}'")

@@ -49,7 +49,7 @@ def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
 
 def measure(client: Client, *, on: bool) -> None:
     """Start measuring on all members, or discard their measurements. Call `times_of` first. Raises ClientError."""
-    _everywhere(client.change_files(MeasureTimes(on)))
+    _require_success(client.change_files(MeasureTimes(on)))
 
 
 def worst_of(times: TimesNow) -> MeasuredDay:
@@ -94,10 +94,10 @@ def set_times(client: Client, nodes: Mapping[str, TimesNow], deadtime_ms: int) -
         max(wanted.deadtime_ms, *(times.deadtime_ms for times in nodes.values())),
     )
     for step in dict.fromkeys((between, wanted)):
-        _everywhere(client.change_files(step))
+        _require_success(client.change_files(step))
 
 
-def _everywhere(answer: FilesChanged) -> None:
+def _require_success(answer: FilesChanged) -> None:
     if answer.problems:
         text = (
             "the change failed on some nodes, but the nodes can still communicate. Fix the problem and run "

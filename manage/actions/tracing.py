@@ -50,13 +50,13 @@ def untrace(copy: WorkingCopy, name: str, operation: str = "", interval: str = "
                     continue
                 delete_parameter(copy, element, _SET, _PLACE)
                 ended.append(f"{primitive.get('id')}:{element.get('name')}")
-                _remove_what_tracing_made(copy, element)
+                _remove_empty_elements(copy, element)
             if not children(operations):
                 copy.document.remove(operations)
     return ended
 
 
-def _remove_what_tracing_made(copy: WorkingCopy, element: Element) -> None:
+def _remove_empty_elements(copy: WorkingCopy, element: Element) -> None:
     for content in children(element):
         if content.tag == _SET and not children(content):
             copy.document.remove(content)

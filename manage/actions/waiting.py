@@ -20,11 +20,11 @@ from manage.status.reader import read_status
 WAIT_LIMIT_MS = 3_600_000
 SLICE_MS = 1_000
 """The minimum interval between checks for pending actions."""
-RESTS = 3
+POLL_BACKOFF_FACTOR = 3
 """Wait at least this many times the duration of the last check, to limit CPU use in large clusters."""
 
 
-class StillToDo(Struct, frozen=True):
+class PendingActions(Struct, frozen=True):
     """A progress event that lists the pending actions. It is sent whenever the list changes."""
 
     after_s: float
@@ -49,7 +49,7 @@ class OperationFailed(Struct, frozen=True):
 
 
 def wait_until_idle(
-    backend: Backend, on_progress: Callable[[StillToDo | OperationFailed], None], limit_ms: int = WAIT_LIMIT_MS
+    backend: Backend, on_progress: Callable[[PendingActions | OperationFailed], None], limit_ms: int = WAIT_LIMIT_MS
 ) -> None:
     """Return when the cluster is idle. Raises ActionError when that takes too long."""
     begun = time.monotonic()
@@ -69,9 +69,9 @@ def wait_until_idle(
             before = {failure_line(failure) for failure in _failures(backend)}
         doing = tuple(plans_of(backend.parsed()))
         if doing and doing != reported:
-            on_progress(StillToDo(time.monotonic() - begun, doing))
+            on_progress(PendingActions(time.monotonic() - begun, doing))
             reported = doing
-        slice_ms = max(SLICE_MS, int((time.monotonic() - looked) * 1000 * RESTS))
+        slice_ms = max(SLICE_MS, int((time.monotonic() - looked) * 1000 * POLL_BACKOFF_FACTOR))
     for failure in _failures(backend) if before is not None else ():
         if before is not None and failure_line(failure) not in before:
             on_progress(OperationFailed(failure))

@@ -30,7 +30,7 @@ def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, Wat
     }
 
 
-def about_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterator[Finding]:
+def check_fencing_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterator[Finding]:
     """Report each watchdog that fencing relies on and that is not known to be armed."""
     options = cluster_options(document)
     if not members and options.stonith_enabled and options.watchdog_timeout_ms:
@@ -56,7 +56,7 @@ def about_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterato
 
 def watchdog_problems(document: Document, members: Sequence[NodeFiles]) -> Iterator[str]:
     """Yield one sentence for each member whose watchdog cannot fence it."""
-    return (each.text for each in about_watchdogs(document, members) if each.level == RISK)
+    return (each.text for each in check_fencing_watchdogs(document, members) if each.level == RISK)
 
 
 def refuse_loss_of_fencing(document: Document, leaving: Collection[str]) -> None:

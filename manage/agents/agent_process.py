@@ -19,9 +19,9 @@ from lrmd.class_codes import SCRIPTS, to_ocf
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.messages import OcfExit, Operation, OperationStatus
 from lrmd.systemd.drop_in import PAST_THE_CLUSTER
-from ocf.program_output import until_its_end
+from ocf.program_output import read_until_exit
 
-_ONLY_LOOK = ("meta-data", "metadata", "validate-all", "list")
+_STATELESS_ACTIONS = ("meta-data", "metadata", "validate-all", "list")
 """Actions that need no state directory. The caller may lack permission to create one."""
 
 
@@ -30,7 +30,7 @@ INHERITED = os.environ
 """The environment that agent processes inherit."""
 
 
-class Answered(Struct, frozen=True):
+class LocalAgentResult(Struct, frozen=True):
     """The exit code and output of an agent action. `reason` explains a failure, if the cause is known."""
 
     code: int
@@ -57,7 +57,7 @@ def finder() -> AgentFinder:
     return AgentFinder(directories, directories.run / "commands", INHERITED)
 
 
-def ask_agent(operation: Operation, file: str = "") -> Answered:
+def run_agent_locally(operation: Operation, file: str = "") -> LocalAgentResult:
     """Run an agent action locally, bypassing the cluster, and wait up to the operation's timeout.
 
     `file` is the path of an OCF agent that is not installed.
@@ -65,35 +65,35 @@ def ask_agent(operation: Operation, file: str = "") -> Answered:
     try:
         how = finder().in_file(file, operation) if file else finder().prepare(operation)
         if isinstance(how, ImmediateResult):
-            return Answered(how.exit_code, OperationStatus.DONE, "", how.output.encode())
-        if operation.action not in _ONLY_LOOK:
+            return LocalAgentResult(how.exit_code, OperationStatus.DONE, "", how.output.encode())
+        if operation.action not in _STATELESS_ACTIONS:
             finder().provide_state_directory()
         ran = _run(how, operation.timeout_ms)
         if how.standard not in SCRIPTS or ran.status is not OperationStatus.DONE:
             return ran
         return replace(ran, code=to_ocf(how.standard, operation.action, ran.code, ran.out, ran.err))
     except AgentNotFound as error:
-        return Answered(error.exit_code, error.status, str(error))
+        return LocalAgentResult(error.exit_code, error.status, str(error))
     except OSError as error:
-        return Answered(OcfExit.NOT_INSTALLED, OperationStatus.ERROR, f"cannot run the agent: {error.strerror}")
+        return LocalAgentResult(OcfExit.NOT_INSTALLED, OperationStatus.ERROR, f"cannot run the agent: {error.strerror}")
 
 
-def _run(how: Launch, timeout_ms: int) -> Answered:
-    with _begin(*_command(how)) as process:
+def _run(how: Launch, timeout_ms: int) -> LocalAgentResult:
+    with _spawn(*_command(how)) as process:
         try:
-            output, errors = until_its_end(process, how.standard_input, timeout_ms / 1000)
+            output, errors = read_until_exit(process, how.standard_input, timeout_ms / 1000)
         except BaseException as error:
             # Kill the whole process group. A surviving child could keep acting on the resource unnoticed.
             os.killpg(process.pid, signal.SIGKILL)
             if not isinstance(error, subprocess.TimeoutExpired):
                 raise
             reason = f"the agent timed out after {timeout_ms} ms"
-            return Answered(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason)
+            return LocalAgentResult(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason)
     text = errors.decode(errors="replace")
-    return Answered(process.returncode, OperationStatus.DONE, exit_reason(text), output, errors)
+    return LocalAgentResult(process.returncode, OperationStatus.DONE, exit_reason(text), output, errors)
 
 
-def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
+def _spawn(command: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
     try:
         return subprocess.Popen(
             command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -102,7 +102,7 @@ def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[
     except OSError as error:
         if error.errno != errno.ENOEXEC or command[0] == _SHELL:
             raise
-    return _begin([_SHELL, *command], environment)  # Like the executor, run a script without `#!` in sh.
+    return _spawn([_SHELL, *command], environment)  # Like the executor, run a script without `#!` in sh.
 
 
 def _command(how: Launch) -> tuple[list[str], dict[str, str]]:

@@ -12,10 +12,10 @@ from cib.document import Document
 from ipc import exit_codes
 from lrmd.exit_words import CODE_WORDS
 from lrmd.messages import AgentName, Operation
-from manage.agents.agent_process import Answered
+from manage.agents.agent_process import LocalAgentResult
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.run.nodes import find_node
 from pengine.run.working import Cluster, Node, Resource
 from pengine.status.cluster import read_cluster
@@ -31,7 +31,7 @@ TIMEOUT_MS = 20_000
 
 def primitive_of(data: Document | bytes, name: str) -> tuple[Cluster, Resource]:
     """Return the scheduler's models of the cluster and of a primitive. Raises Failure if there is no such primitive."""
-    state = unpack(Document.of(data, "the CIB"), zone_here())
+    state = unpack(Document.of(data, "the CIB"), process_zone())
     cluster = read_cluster(state, int(time.time()))
     resource = cluster.by_id.get(name) or cluster.by_id.get(f"{name}:0")
     if resource is None:
@@ -62,7 +62,7 @@ def operation_on(cluster: Cluster, resource: Resource, action: str, where: Node,
     return Operation(resource.base_id, agent, action, 0, limit, parameters, meta)
 
 
-def tell_result(what: str, operation: Operation, ran: Answered) -> str:
+def format_operation_result(what: str, operation: Operation, ran: LocalAgentResult) -> str:
     """Format a result like crm_resource: `Operation force-check for web (AGENT) returned 7 (not running)`."""
     who = f" for {operation.resource}" if operation.resource != UNNAMED else ""
     reason = f": {ran.reason}" if ran.reason else ""

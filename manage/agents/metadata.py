@@ -16,13 +16,13 @@ from ipc.agent_classes import RUN
 from lrmd.classes.agent_class import AgentNotFound, Launch
 from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, Operation
-from manage.agents.agent_process import INHERITED, Answered, ask_agent, finder
+from manage.agents.agent_process import INHERITED, LocalAgentResult, finder, run_agent_locally
 from manage.ground.durations import seconds
 from manage.ground.failure import Failure
 
 METADATA_TIMEOUT_MS = 20_000
 _COSTLY_S = 60
-_OF_THE_CLUSTER = ("action", "plug", "port")
+_CLUSTER_SUPPLIED = ("action", "plug", "port")
 """Required fence agent parameters that the cluster supplies itself."""
 _TRUE = ("1", "true", "yes")
 
@@ -109,7 +109,7 @@ def metadata_text(standard: str, provider: str, kind: str) -> bytes | None:
             # Built-in agents provide their metadata without a subprocess.
             text: str = import_module(how.module).AGENT.metadata()
             return text.encode()
-        return ask_agent(question).output
+        return run_agent_locally(question).output
     except AgentNotFound:
         return None
 
@@ -124,7 +124,7 @@ def as_device(text: bytes) -> bytes:
     except MalformedXml:
         return text
     for each in list(descendants(root)):
-        if each.tag == "parameter" and each.get("name") in _OF_THE_CLUSTER:
+        if each.tag == "parameter" and each.get("name") in _CLUSTER_SUPPLIED:
             each.set("required", "0")
         elif each.tag == "actions":
             known = {action.get("name") for action in children(each)}
@@ -136,13 +136,13 @@ def as_device(text: bytes) -> bytes:
 
 def for_device(metadata: AgentMetadata) -> AgentMetadata:
     """Return fence agent metadata in which the parameters that the cluster supplies are optional."""
-    own = (replace(each, required=False) if each.name in _OF_THE_CLUSTER else each for each in metadata.parameters)
+    own = (replace(each, required=False) if each.name in _CLUSTER_SUPPLIED else each for each in metadata.parameters)
     return replace(metadata, parameters=tuple(own))
 
 
-def ask_fence_agent(kind: str, action: str, parameters: dict[str, str]) -> Answered:
+def run_fence_agent(kind: str, action: str, parameters: dict[str, str]) -> LocalAgentResult:
     """Run a read-only fence agent action (list, metadata or validate-all) on this node."""
-    return ask_agent(Operation("", AgentName("stonith", "", kind), action, 0, METADATA_TIMEOUT_MS, parameters))
+    return run_agent_locally(Operation("", AgentName("stonith", "", kind), action, 0, METADATA_TIMEOUT_MS, parameters))
 
 
 def parse_metadata(data: bytes) -> AgentMetadata:

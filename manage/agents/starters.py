@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from lrmd.classes.agent_class import entries, read_text
 from lrmd.classes.systemd import GENERATED, SystemdClass, unit_name
-from lrmd.systemd.states import NOTHING
+from lrmd.systemd.states import NO_OP_PROGRAMS
 
 _LINKS = (".wants", ".requires", ".upholds")
 """The suffixes of the directories that contain symlinks to enabled units."""
@@ -21,10 +21,10 @@ _PULLS = ("Wants", "Requires", "BindsTo", "Upholds", "Sockets")
 _TRIGGERS = {".socket": "Service", ".timer": "Unit", ".path": "Unit", ".automount": ""}
 """The unit types that activate other units, each with the setting that overrides the activated unit's name."""
 _AT_EVERY_BOOT = ("sysinit.target", "basic.target", "multi-user.target")
-_OF_THE_CLUSTER = ("heartbeat.service", "pacemaker.service", "corosync.service")
+_CLUSTER_UNITS = ("heartbeat.service", "pacemaker.service", "corosync.service")
 
 
-class Starter(NamedTuple):
+class AutostartCause(NamedTuple):
     """The reason why systemd starts a unit automatically: `unit` is wanted by `by`."""
 
     unit: str
@@ -32,14 +32,14 @@ class Starter(NamedTuple):
     by: str
 
 
-class Starters:
+class UnitDependencies:
     """A cached view of this node's systemd units and their dependencies."""
 
     def __init__(self, units: SystemdClass) -> None:
         self._units = units
         self._settings: dict[str, dict[str, list[str]]] = {}
 
-    def own_name(self, name: str) -> str:
+    def canonical_name(self, name: str) -> str:
         """Return a unit's full canonical name, resolving aliases."""
         unit = unit_name(name)
         path = self._units.file(unit)
@@ -47,51 +47,51 @@ class Starters:
             return unit
         return own.name.replace("@.", f"@{Path(unit).stem.partition('@')[2]}.")
 
-    def goes_with_disabling(self, name: str) -> bool:
+    def is_install_alias(self, name: str) -> bool:
         """Return whether the name is an alias that exists only while its unit is enabled."""
-        return unit_name(name) in self._said(self.own_name(name), "Alias")
+        return unit_name(name) in self._setting_values(self.canonical_name(name), "Alias")
 
-    def wanted(self, name: str, seen: frozenset[str] = frozenset()) -> Starter | None:
+    def autostart_cause(self, name: str, seen: frozenset[str] = frozenset()) -> AutostartCause | None:
         """Return the reason why systemd starts this unit automatically, usually at boot, or None."""
-        unit = self.own_name(name)
-        if unit in seen or unit in _OF_THE_CLUSTER or self._units.is_masked(unit):
+        unit = self.canonical_name(name)
+        if unit in seen or unit in _CLUSTER_UNITS or self._units.is_masked(unit):
             return None
         others = []
         for place in self._links.get(unit, ()):
             if not place.parent.name.startswith(GENERATED) or place.stem.endswith(".target"):
-                return Starter(short(unit), place.stem)
+                return AutostartCause(short_unit_name(unit), place.stem)
             others.append(place.stem)  # A generated link survives `disable`, so check the other unit.
-        others += [other for other in self._files if unit in self._said(other, *_PULLS)]
+        others += [other for other in self._files if unit in self._setting_values(other, *_PULLS)]
         if target := next((other for other in others if other in _AT_EVERY_BOOT), None):
-            return Starter(short(unit), target)
-        return next(filter(None, (self.wanted(other, seen | {unit}) for other in others)), None)
+            return AutostartCause(short_unit_name(unit), target)
+        return next(filter(None, (self.autostart_cause(other, seen | {unit}) for other in others)), None)
 
     def triggers(self, name: str) -> list[str]:
         """Return the socket, timer, path and automount units that can activate this unit."""
-        unit = self.own_name(name)
+        unit = self.canonical_name(name)
         found = (each for each in self._files if Path(each).suffix in _TRIGGERS and not self._units.is_masked(each))
         return [each for each in found if self._triggered(each) == unit]
 
     def pulls(self, name: str) -> list[str]:
         """Return the units that this unit pulls in when it starts."""
-        unit = self.own_name(name)
-        return sorted({*self._said(unit, *_PULLS), *(other for _, other in self.linked_to(unit))})
+        unit = self.canonical_name(name)
+        return sorted({*self._setting_values(unit, *_PULLS), *(other for _, other in self.linked_to(unit))})
 
-    def loose_parts(self, name: str) -> list[str]:
+    def detached_services(self, name: str) -> list[str]:
         """Return the services that a no-op wrapper unit starts but does not stop. Other units have none."""
-        unit = self.own_name(name)
-        programs = self._said(unit, "ExecStart")
-        if not programs or any(program not in NOTHING for program in programs):
+        unit = self.canonical_name(name)
+        programs = self._setting_values(unit, "ExecStart")
+        if not programs or any(program not in NO_OP_PROGRAMS for program in programs):
             return []
         return [
-            short(each)
+            short_unit_name(each)
             for each in self.pulls(unit)
-            if each.endswith(".service") and unit not in self._said(each, "PartOf", "BindsTo")
+            if each.endswith(".service") and unit not in self._setting_values(each, "PartOf", "BindsTo")
         ]
 
     def ordered_before(self, unit: str) -> list[str]:
         """Return the units that list this unit in `Before=`."""
-        return [other for other in self._files if unit in self._said(other, "Before")]
+        return [other for other in self._files if unit in self._setting_values(other, "Before")]
 
     def linked_to(self, unit: str) -> list[tuple[str, str]]:
         """Return (link type, unit) for each unit that is linked into this unit's `.wants` or similar directory."""
@@ -111,12 +111,14 @@ class Starters:
 
     def _triggered(self, trigger: str) -> str:
         path = Path(trigger)
-        if self._said(trigger, "Accept")[-1:] in (["yes"], ["true"], ["on"], ["1"]):
+        if self._setting_values(trigger, "Accept")[-1:] in (["yes"], ["true"], ["on"], ["1"]):
             return ""  # Each connection starts its own template instance.
-        named = self._said(trigger, _TRIGGERS[path.suffix])
-        return self.own_name(named[-1] if named else path.stem + (".mount" if path.suffix == ".automount" else ""))
+        named = self._setting_values(trigger, _TRIGGERS[path.suffix])
+        return self.canonical_name(
+            named[-1] if named else path.stem + (".mount" if path.suffix == ".automount" else "")
+        )
 
-    def _said(self, unit: str, *settings: str) -> list[str]:
+    def _setting_values(self, unit: str, *settings: str) -> list[str]:
         """Return the values of the given settings from a unit's file and drop-ins, split into words."""
         if unit not in self._settings:
             self._settings[unit] = self._read(unit)
@@ -147,7 +149,7 @@ class Starters:
         for place in self._places():
             for link in entries(place):
                 if link.is_symlink():
-                    found.setdefault(self.own_name(link.name), []).append(place)
+                    found.setdefault(self.canonical_name(link.name), []).append(place)
         return found
 
     def _places(self) -> Iterator[Path]:
@@ -164,6 +166,6 @@ def settings_in(path: Path) -> Iterator[tuple[str, str]]:
             yield key.strip(), value.strip()
 
 
-def short(unit: str) -> str:
+def short_unit_name(unit: str) -> str:
     """Return a unit name without the `.service` suffix."""
     return unit.removesuffix(".service")

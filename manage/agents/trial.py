@@ -14,7 +14,7 @@ from cib.tree.xml import MalformedXml
 from cib.values.scalars import interval_ms_or
 from lrmd.exit_words import CODE_WORDS
 from lrmd.messages import AgentName, Operation
-from manage.agents.agent_process import Answered, ask_agent
+from manage.agents.agent_process import LocalAgentResult, run_agent_locally
 from manage.agents.by_hand import UNNAMED
 from manage.agents.metadata import AgentMetadata, parse_metadata
 
@@ -22,7 +22,7 @@ LIMIT_MS = 60_000
 """The timeout for an action that has no recommended timeout."""
 _INTERVAL_MS = 10_000
 _NEEDED = ("start", "stop", "monitor", "meta-data", "validate-all")
-_RIGHT, _NOT_RUNNING, _PROMOTED = 0, 7, 8
+_SUCCESS, _NOT_RUNNING, _PROMOTED = 0, 7, 8
 _REFUSALS = (2, 5, 6)
 
 
@@ -44,14 +44,14 @@ class TrialStep(Struct, frozen=True):
 
     action: str
     when: str = ""
-    codes: tuple[int, ...] = (_RIGHT,)
+    codes: tuple[int, ...] = (_SUCCESS,)
     interval_ms: int = 0
     is_advice: bool = False
 
 
 _WATCH = TrialStep("monitor", "while running", interval_ms=_INTERVAL_MS)
 _GONE = TrialStep("monitor", "after the stop", (_NOT_RUNNING,))
-_LIFE = (
+_WHILE_RUNNING = (
     _WATCH,
     TrialStep("monitor", "(probe) while running"),
     TrialStep("start", "while already running"),
@@ -68,19 +68,19 @@ _PROMOTION = (
 )
 
 
-def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterator[TrialFinding]:
+def check_conformance(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterator[TrialFinding]:
     """Run the conformance test and yield each result. `file` is the path of an agent that is not installed.
 
     The test ends early if further steps would be meaningless, or would stop a service that was already running.
     """
     trial = _Trial(agent, file, parameters)
-    said = trial.ask(TrialStep("meta-data"))
+    said = trial.execute(TrialStep("meta-data"))
     try:
         metadata = parse_metadata(said.output)
     except MalformedXml as error:
         yield TrialFinding("meta-data", said.reason or f"the output is not well-formed XML: {error}")
         return
-    yield trial.judge(TrialStep("meta-data"), said)
+    yield trial.evaluate(TrialStep("meta-data"), said)
     yield from check_metadata(metadata, agent.type)
     trial.metadata = metadata
     for step in (TrialStep("validate-all"), TrialStep("monitor", "before the first start", (_NOT_RUNNING,))):
@@ -90,26 +90,26 @@ def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterat
             return
     yield trial.run(TrialStep("stop", "before the first start"))
     try:
-        yield from _live(trial)
+        yield from _check_lifecycle(trial)
     finally:
-        trial.ask(TrialStep("stop"))
-    yield from _mistakes(trial)
+        trial.execute(TrialStep("stop"))
+    yield from _check_misconfiguration(trial)
 
 
-def _live(trial: _Trial) -> Iterator[TrialFinding]:
+def _check_lifecycle(trial: _Trial) -> Iterator[TrialFinding]:
     started = trial.run(TrialStep("start"))
     yield started
     if not started.good:
         return
     actions = {action.name for action in trial.metadata.actions}
-    steps = list(_LIFE)
+    steps = list(_WHILE_RUNNING)
     steps += [TrialStep(each) for each in ("notify", "reload", "reload-agent") if each in actions]
     steps += _PROMOTION if "promote" in actions else ()
     for step in (*steps, *_END, TrialStep("start", "after a stop"), _WATCH, *_END[:2]):
         yield trial.run(step)
 
 
-def _mistakes(trial: _Trial) -> Iterator[TrialFinding]:
+def _check_misconfiguration(trial: _Trial) -> Iterator[TrialFinding]:
     """Check how the agent handles an unknown action and missing parameters."""
     yield trial.run(TrialStep("no-such-action", codes=(3,), is_advice=True))
     if any(parameter.required for parameter in trial.metadata.parameters):
@@ -130,15 +130,15 @@ class _Trial:
 
     def run(self, step: TrialStep) -> TrialFinding:
         """Run a step and evaluate its result."""
-        return self.judge(step, self.ask(step))
+        return self.evaluate(step, self.execute(step))
 
-    def ask(self, step: TrialStep) -> Answered:
+    def execute(self, step: TrialStep) -> LocalAgentResult:
         """Run a step's action with the timeout that the agent recommends."""
         limit_ms = _advised_ms(self.metadata, step.action)
         operation = Operation(UNNAMED, self.agent, step.action, step.interval_ms, limit_ms, self.parameters)
-        return ask_agent(operation, self.file)
+        return run_agent_locally(operation, self.file)
 
-    def judge(self, step: TrialStep, ran: Answered) -> TrialFinding:
+    def evaluate(self, step: TrialStep, ran: LocalAgentResult) -> TrialFinding:
         """Compare an action's exit code with the codes that the step accepts."""
         what = f"{step.action} {step.when}".strip()
         if ran.code in step.codes:

@@ -34,11 +34,11 @@ from manage.language.agents import agent_text
 
 _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
 """Fence device parameters that are meant for the cluster, not the agent."""
-GIVEN_BY_THE_CLUSTER = frozenset({"action", "port", "plug", "nodename"})
+CLUSTER_SUPPLIED_PARAMETERS = frozenset({"action", "port", "plug", "nodename"})
 """Required fence agent parameters that the cluster supplies itself."""
 SHORT_TIMEOUT = "agent.timeout.short"
 """The code for an explicit timeout below the agent's advice. It is usually deliberate, so the shell omits it."""
-_SAYS_WHOM = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
+_TARGET_PARAMETERS = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
 _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
 
@@ -56,7 +56,7 @@ def check_agents(copy: WorkingCopy, executor: AgentSource | None, *, whole: bool
     process cannot find.
     """
     chosen = list(copy.root.iter("primitive")) if whole else changed_primitives(copy)
-    units, known = UnitsCheck(copy.cib), _asking(executor)
+    units, known = UnitsCheck(copy.cib), _metadata_lookup(executor)
     reports = [report for each in chosen for report in _check_agent(copy, each, known, units, timeouts=whole)]
     if whole:
         return reports + check_unique(copy.cib, known)
@@ -71,7 +71,7 @@ def changed_primitives(copy: WorkingCopy) -> list[Element]:
     return [each for each in now if each.tag == "primitive" and changed & {each.get("id"), each.get("template")}]
 
 
-def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> list[Report]:
+def _new_clashes(copy: WorkingCopy, changed: list[Element], known: MetadataLookup) -> list[Report]:
     """Report duplicate values of unique parameters. Duplicates that predate the change are only warnings."""
     names = [element.get("id", "") for element in changed]
     found = check_unique(copy.cib, known, names)
@@ -79,24 +79,24 @@ def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> lis
     return [as_warnings([each])[0] if (each.id, each.text) in old else each for each in found]
 
 
-def _asking(executor: AgentSource | None) -> Known:
+def _metadata_lookup(executor: AgentSource | None) -> MetadataLookup:
     """Return a cached lookup function for agent metadata, which falls back to the executor."""
 
     @cache
     def known(standard: str, provider: str, kind: str) -> AgentMetadata | None:
         found = read_metadata(standard, provider, kind)
-        return _ask(executor, standard, provider, kind) if found is None and executor is not None else found
+        return _query_executor(executor, standard, provider, kind) if found is None and executor is not None else found
 
     return known
 
 
 def check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None) -> list[Report]:
     """Check the agent and parameters of a single primitive."""
-    return _check_agent(copy, element, _asking(executor), UnitsCheck(copy.cib))
+    return _check_agent(copy, element, _metadata_lookup(executor), UnitsCheck(copy.cib))
 
 
 def _check_agent(
-    copy: WorkingCopy, element: Element, known: Known, units: UnitsCheck, *, timeouts: bool = False
+    copy: WorkingCopy, element: Element, known: MetadataLookup, units: UnitsCheck, *, timeouts: bool = False
 ) -> list[Report]:
     template = copy.find(element.get("template", ""))
     source = element if template is None else template
@@ -110,11 +110,11 @@ def _check_agent(
         # The agent may exist only in the bundle's image or on a remote node.
         is_elsewhere = in_bundle or (standard in standards() and standard != "stonith" and remote_nodes(copy.document))
         return as_warnings(missing) if is_elsewhere else missing
-    reports = [] if in_bundle else units.about(element.get("id", ""), standard, kind)
+    reports = [] if in_bundle else units.warnings_for(element.get("id", ""), standard, kind)
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
         reports += _short_timeouts(element, metadata) if timeouts else []
-    return [*reports, *_hasty_stop(copy, source, element, metadata)]
+    return [*reports, *_check_stop_timeout(copy, source, element, metadata)]
 
 
 def as_warnings(reports: list[Report]) -> list[Report]:
@@ -143,7 +143,7 @@ def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
     return reports
 
 
-def _ask(executor: AgentSource, standard: str, provider: str, kind: str) -> AgentMetadata | None:
+def _query_executor(executor: AgentSource, standard: str, provider: str, kind: str) -> AgentMetadata | None:
     try:
         return parse_metadata(executor.metadata(":".join(part for part in (standard, provider, kind) if part)))
     except (ClientError, MalformedXml):
@@ -161,7 +161,7 @@ def _missing(element: Element, standard: str, provider: str, kind: str) -> Repor
     return Report("agent.missing", "error", why, "primitive", element.get("id", ""))
 
 
-def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
+def _check_stop_timeout(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
     """Warn if a stop operation uses a default timeout that is shorter than the agent recommends."""
     if (source.get("provider"), source.get("type")) == ("pacemaker", "remote"):
         return []  # the controller closes the connection itself, and no agent runs
@@ -193,7 +193,7 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
         # Fence agents mark both the current and the deprecated name as required.
         names = {parameter.name, *parameter.same_as}
         names |= {each.name for each in metadata.parameters if parameter.name in each.same_as}
-        from_cluster = standard == "stonith" and not names.isdisjoint(GIVEN_BY_THE_CLUSTER)
+        from_cluster = standard == "stonith" and not names.isdisjoint(CLUSTER_SUPPLIED_PARAMETERS)
         needed = parameter.required and not parameter.deprecated
         if needed and names.isdisjoint(given) and not by_reference and not from_cluster:
             text = f"the agent needs the parameter '{parameter.name}' ({parameter.short or parameter.kind})"
@@ -202,7 +202,7 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
         if name and not _is_general(name, standard):
             text = f"the agent does not know the parameter '{name}'{did_you_mean(name, sorted(known))}"
             reports.append(Report("agent.parameter.unknown", "warning", text, "primitive", identifier))
-    if standard == "stonith" and not by_reference and not given & _SAYS_WHOM and belongs_to_one_machine(metadata):
+    if standard == "stonith" and not by_reference and not given & _TARGET_PARAMETERS and is_bmc_agent(metadata):
         text = (
             "the device has no host list. If it controls the BMC of one machine, fencing any other node "
             "would reset the wrong machine and be reported as successful, which can corrupt data. "
@@ -233,7 +233,7 @@ def _provides_unfencing(sources: list[Element]) -> bool:
     return by_reference or any(e.get("name") == "provides" and e.get("value") == "unfencing" for e in pairs)
 
 
-def belongs_to_one_machine(metadata: AgentMetadata) -> bool:
+def is_bmc_agent(metadata: AgentMetadata) -> bool:
     """Return whether a fence agent controls a single BMC: it requires no plug and cannot list targets."""
     actions = {action.name: dict(action.attributes) for action in metadata.actions}
     places = [parameter for parameter in metadata.parameters if parameter.name in ("plug", "port")]
@@ -258,11 +258,11 @@ def _is_general(name: str, standard: str) -> bool:
 
 _MOUNT = ("Filesystem", "directory")
 """A shared mount point is only a warning, because separate resources may use it on different nodes."""
-Known = Callable[[str, str, str], AgentMetadata | None]
+MetadataLookup = Callable[[str, str, str], AgentMetadata | None]
 """A function that returns an agent's metadata, given its class, provider and type."""
 
 
-def check_unique(cib: Element, known: Known, changed: Collection[str] | None = None) -> list[Report]:
+def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] | None = None) -> list[Report]:
     """Report primitives that share the value of a unique parameter. `changed` limits the check to those primitives."""
     found = [_Agent(cib, element) for element in descendants(cib) if element.tag == "primitive"]
     kinds = {each.kind for each in found if changed is None or each.id in changed}

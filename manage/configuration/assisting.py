@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, add_element, children, clone, descendants, new_element, tag_of
-from manage.configuration.sections import RESOURCES, a_kind, section_for
+from manage.configuration.sections import RESOURCES, kind_with_article, section_for
 from manage.configuration.show import referenced_ids
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError, did_you_mean
@@ -26,7 +26,7 @@ def make_template(copy: WorkingCopy, names: list[str]) -> str:
 
     The effective configuration does not change. Raises LanguageError.
     """
-    primitives = [_similar(copy, name) for name in names]
+    primitives = [_primitive_without_template(copy, name) for name in names]
     agents = {tuple(element.get(part, "") for part in _AGENT) for element in primitives}
     if len(agents) != 1:
         listed = ", ".join(sorted(agent_text(*agent) for agent in agents))
@@ -47,12 +47,12 @@ def make_template(copy: WorkingCopy, names: list[str]) -> str:
     return name
 
 
-def _similar(copy: WorkingCopy, name: str) -> Element:
+def _primitive_without_template(copy: WorkingCopy, name: str) -> Element:
     element = copy.find(name)
     if element is None:
         raise LanguageError("template", f"there is no primitive '{name}'{did_you_mean(name, copy.names('primitive'))}")
     if element.tag != "primitive":
-        raise LanguageError("template", f"'{name}' is {a_kind(element)}: only primitives have a template")
+        raise LanguageError("template", f"'{name}' is {kind_with_article(element)}: only primitives have a template")
     if element.get("template"):
         raise LanguageError("template", f"'{name}' already uses the template '{element.get('template')}'")
     return element
@@ -115,10 +115,17 @@ def _share_operations(document: Tree, primitives: list[Element], template: Eleme
 
 def _same(content: Element, wanted: Element) -> Element | None:
     """Return the child of `content` that equals `wanted` apart from its ID, or None."""
-    return next((e for e in children(content) if tag_of(e) == tag_of(wanted) and _says(e) == _says(wanted)), None)
+    return next(
+        (
+            e
+            for e in children(content)
+            if tag_of(e) == tag_of(wanted) and _attributes_without_id(e) == _attributes_without_id(wanted)
+        ),
+        None,
+    )
 
 
-def _says(element: Element) -> dict[str, str]:
+def _attributes_without_id(element: Element) -> dict[str, str]:
     return {name: value for name, value in element.items() if name != "id"}
 
 

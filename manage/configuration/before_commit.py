@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from cib.checking.without_effect import without_effect
+from cib.checking.without_effect import check_ignored_settings
 from cib.document import Document
 from cib.errors import CibError
 from cib.tree.xml import Element
 from cib.values.reports import Report
 from manage.backend import Backend
 from manage.configuration.agents_check import as_warnings
-from manage.configuration.plan import announced, interruptions, steps_of
-from manage.configuration.removed_while_running import let_go
+from manage.configuration.plan import format_step, interruptions, steps_of
+from manage.configuration.removed_while_running import removed_running_primitives
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 
@@ -36,12 +36,14 @@ def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] |
 
 
 def _reports(cib: Element) -> list[Report]:
-    return [*verify(Document(cib)), *without_effect(cib)]
+    return [*verify(Document(cib)), *check_ignored_settings(cib)]
 
 
 def stopped_by(copy: WorkingCopy, backend: Backend) -> list[str]:
     """Return the running resources that the working copy removes, except those deleted explicitly with force."""
-    return let_go(copy.base, copy.root, copy.let_go) if backend.live else []  # a file runs nothing
+    return (
+        removed_running_primitives(copy.base, copy.root, copy.confirmed_removals) if backend.live else []
+    )  # a file runs nothing
 
 
 class Consequences(Struct, frozen=True):
@@ -59,4 +61,4 @@ def consequences(copy: WorkingCopy) -> Consequences:
     except CibError:
         return Consequences((), ())
     before = steps_of(Document(copy.base)) if plan else []
-    return Consequences(tuple(map(announced, plan)), tuple(map(announced, interruptions(plan, before))))
+    return Consequences(tuple(map(format_step, plan)), tuple(map(format_step, interruptions(plan, before))))

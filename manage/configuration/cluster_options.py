@@ -26,19 +26,19 @@ class OptionList(Struct, frozen=True):
     options: tuple[Setting, ...]
 
 
-OF_CLUSTER = OptionList(
+CLUSTER_OPTION_LIST = OptionList(
     "cluster-options",
     "Cluster options",
     "These options apply to the whole cluster. They are stored in a cluster_property_set in the crm_config section.",
     CLUSTER_OPTIONS,
 )
-OF_PRIMITIVES = OptionList(
+PRIMITIVE_OPTION_LIST = OptionList(
     "primitive-meta",
     "Primitive meta-attributes",
     "These attributes control how the cluster manages a resource.",
     RESOURCE_META,
 )
-OF_DEVICES = OptionList(
+DEVICE_OPTION_LIST = OptionList(
     "fence-attributes",
     "Fencing resource common parameters",
     "Every fence device accepts these parameters in addition to its agent's. The cluster interprets them itself.",
@@ -55,7 +55,7 @@ def _listed(kind: OptionList) -> Iterator[tuple[str, Setting]]:
             yield name, option
 
 
-def options_xml(kind: OptionList = OF_CLUSTER) -> XmlTag:
+def options_xml(kind: OptionList = CLUSTER_OPTION_LIST) -> XmlTag:
     """Return all options as meta-data, the form in which front ends read them."""
     agent = XmlTag("resource-agent", name=kind.name, version=VERSION)
     agent.add("version", "1.1")
@@ -77,7 +77,7 @@ def options_xml(kind: OptionList = OF_CLUSTER) -> XmlTag:
     return agent
 
 
-def options_text(kind: OptionList = OF_CLUSTER, *, everything: bool) -> str:
+def options_text(kind: OptionList = CLUSTER_OPTION_LIST, *, everything: bool) -> str:
     """Return the options as text. `everything` includes advanced and deprecated options."""
     needed: list[str] = []
     advanced = ["  * ADVANCED:", ""]

@@ -20,9 +20,9 @@ _NO_FENCING = (
     "this agent reports success without fencing anything, so a running node would be considered down, which "
     "can corrupt data"
 )
-_SWITCHES_NOTHING = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
+_NO_OP_AGENTS = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
 """Agents that are for tests, or that only add a condition to a level with a real device."""
-_ASKS_THE_NODE = ("ssh", "external/ssh", "suicide")
+_SELF_RESET_AGENTS = ("ssh", "external/ssh", "suicide")
 _UNRECOVERED = (
     ". If the node fails, its resources will not be recovered. Correct the fencing configuration, or add a "
     "device: run 'crm cluster fence-setup'"
@@ -60,14 +60,14 @@ def check_fencing(document: Document) -> Iterable[Report]:
     yield from _check_levels(document, names)
     yield from _check_use(fencing.devices, fencing.levels, names)
     for name in names:
-        if name not in own and (why := _why_not(name, fencing.devices, fencing.levels)):
+        if name not in own and (why := _unfenceable_reason(name, fencing.devices, fencing.levels)):
             yield Report("fencing.node", "warning", why + _UNRECOVERED, "node", name)
 
 
 def unreached_nodes(fencing: DevicesChanged, members: list[str], names: Iterable[str]) -> list[str]:
     """Return the nodes in `names` that neither a device nor their own watchdog can fence."""
     own = _by_watchdog(fencing, members)
-    return [name for name in names if name not in own and _why_not(name, fencing.devices, fencing.levels)]
+    return [name for name in names if name not in own and _unfenceable_reason(name, fencing.devices, fencing.levels)]
 
 
 def devices_for(fencing: DevicesChanged, name: str) -> list[Device]:
@@ -75,7 +75,7 @@ def devices_for(fencing: DevicesChanged, name: str) -> list[Device]:
     return [device for device in fencing.devices if may_fence(device, name)]
 
 
-def fencing_ways(fencing: DevicesChanged, name: str) -> tuple[tuple[str, ...], ...]:
+def fencing_device_sets(fencing: DevicesChanged, name: str) -> tuple[tuple[str, ...], ...]:
     """Return the sets of devices that the fencer would try for a node, assuming that each queried device knows it."""
     try:
         ways = device_sets(devices_for(fencing, name), levels_for(name, fencing.levels))
@@ -140,9 +140,9 @@ def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], n
                 f"the device is never used, because the fencing levels of {', '.join(reached)} do not "
                 "include it. Add it to a level: run 'crm configure edit fencing_topology'"
             )
-        elif device.agent in _SWITCHES_NOTHING and any(_is_enough(device, levels_of[name]) for name in reached):
+        elif device.agent in _NO_OP_AGENTS and any(_is_enough(device, levels_of[name]) for name in reached):
             text = (
-                f"{_SWITCHES_NOTHING[device.agent]}. Use it only in a fencing level together with a real "
+                f"{_NO_OP_AGENTS[device.agent]}. Use it only in a fencing level together with a real "
                 "device; see 'crm help configure fencing_topology'"
             )
         elif device.only_listens and (
@@ -157,7 +157,7 @@ def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], n
                 "classic STONITH plugins receive node names in lower case. Write the names in hostlist in "
                 f"lower case: run 'crm configure edit {device.id}'"
             )
-        elif device.agent in _ASKS_THE_NODE:
+        elif device.agent in _SELF_RESET_AGENTS:
             text = (
                 "this agent relies on the node to reset itself, so it cannot fence a hung or unreachable "
                 "node. Set up a real fence device: run 'crm cluster fence-setup'"
@@ -193,7 +193,7 @@ def _is_enough(device: Device, levels: list[TopologyLevel] | None) -> bool:
     return levels is None or any(level.devices == (device.id,) for level in levels)
 
 
-def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
+def _unfenceable_reason(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
     """Return the reason why no device can fence a node, or an empty string if one may."""
     usable = [device for device in devices if may_fence(device, name)]
     try:

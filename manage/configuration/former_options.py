@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.catalogue.former_names import CLUSTER_NAMES, DROPPED_CLUSTER_OPTIONS, FORMER_STACKS, TO_DEFAULTS
 from cib.tree.elements import Tree
-from cib.tree.schema_versions import is_former
+from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element, children, clone, find_by_id, parent_of, shell_of, tag_of
 from cib.upgrade.to_3 import upgrade_to_3
 from manage.configuration.sections import configuration_in
@@ -13,7 +13,7 @@ from manage.language.kinds.cluster import DEFAULT_SET_IDS
 _FAILURE_STICKINESS = "default-resource-failure-stickiness"
 
 
-def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str]:
+def upgrade_legacy_options(document: Tree, changed: Element | None = None) -> list[str]:
     """Convert the options that the current schema no longer allows, and return notices for the user.
 
     If `changed` is given, only that object is searched for them.
@@ -24,7 +24,7 @@ def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str
     operations = (configuration_in(cib) if changed is None else changed).iter("op")
     if not has_old and not any("requires" in each.attrib for each in operations):
         return []
-    if is_former(cib.get("validate-with", "")):
+    if is_legacy_schema(cib.get("validate-with", "")):
         return []
     # The upgrade bypasses the journal, so run it on a copy.
     upgraded, configuration = shell_of(cib), clone(configuration_in(cib))

@@ -15,7 +15,7 @@ _RUNTIMES = ("podman", "docker")
 _NOT_EXECUTED = (126, 127)
 """The exit codes of podman and docker for a command that could not be executed."""
 _PROGRAMS = (PurePosixPath("/bin"), PurePosixPath("/usr/bin"))
-_LOOK = 'for name; do command -v "$name" >/dev/null || echo "$name"; done'
+_CHECK_SCRIPT = 'for name; do command -v "$name" >/dev/null || echo "$name"; done'
 
 
 def check_images(cib: Element, before: Element | None = None) -> list[Report]:
@@ -47,7 +47,7 @@ def _missing(runtime: str, image: str) -> list[str]:
     The test container gets none of the bundle's options, storage or network, so it cannot affect them.
     """
     options = ["--rm", "--pull=never", "--network=none", "--entrypoint=/bin/sh"]
-    command = [runtime, "run", *options, "--", image, "-c", _LOOK, "sh", *NEEDED]
+    command = [runtime, "run", *options, "--", image, "-c", _CHECK_SCRIPT, "sh", *NEEDED]
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=LIMIT_S, check=False)
     except (OSError, subprocess.TimeoutExpired):

@@ -7,11 +7,11 @@ from contextlib import contextmanager
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
-from manage.configuration.former_options import bring_up_to_date
+from manage.configuration.former_options import upgrade_legacy_options
 from manage.configuration.members import free_members
 from manage.configuration.object_order import arrange, as_shown, key_of, keys_of
 from manage.configuration.raw_xml import put_raw
-from manage.configuration.remarks import add_remarks, hand_over, set_remarks
+from manage.configuration.remarks import add_comments, copy_inner_comments, set_comments
 from manage.configuration.removing import remove_object
 from manage.configuration.sections import CONTAINERS, object_id
 from manage.configuration.working_copy import Loading, WorkingCopy, name_of
@@ -30,7 +30,7 @@ def load_objects(
     New objects follow the order of the text, and existing objects keep their order. `replace` also reorders existing
     objects, unless the text is sorted as by `show` and so carries no order.
     """
-    with copy.whole(), copy.following(may_add=method == "update"):
+    with copy.atomic(), copy.updating_references(may_add=method == "update"):
         order = keys_of(copy.root)
         former = {}
         if method == "replace":
@@ -44,7 +44,7 @@ def load_objects(
         if method == "replace" and as_shown(elements) != elements:
             order = []
         arrange(copy.document, [*order, *map(key_of, elements)])
-        copy.notices += bring_up_to_date(copy.document)
+        copy.notices += upgrade_legacy_options(copy.document)
 
 
 def replace_objects(
@@ -57,7 +57,7 @@ def replace_objects(
 
     Members of groups and clones are detached first, so that the edit can move them between parents.
     """
-    with copy.whole(), copy.following():
+    with copy.atomic(), copy.updating_references():
         order = keys_of(copy.root)
         former = {object_id(element): clone(element) for element in chosen}
         wanted = {name_of(thing) for thing in things}
@@ -73,12 +73,12 @@ def replace_objects(
         arrange(copy.document, order)
 
 
-def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
+def update_from_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
     """Atomically add or replace, by ID, the objects of another `configuration` element. Raises LanguageError.
 
     Objects in `shown` that are missing from `source` are deleted.
     """
-    with copy.whole(), copy.following():
+    with copy.atomic(), copy.updating_references():
         there = {_key(element) for element in descendants(source)}
         objects = frozenset(copy.objects())
         for element in [part for whole in shown for part in (whole, *descendants(whole)) if part in objects]:
@@ -118,30 +118,30 @@ def _put_each(
     names: set[str] = set()
     for place, thing in sorted(enumerate(things), key=lambda item: _dependency_rank(item[1])):
         try:
-            _refuse_second(thing, names)
+            _reject_duplicate(thing, names)
             elements[place] = copy.put(thing, update=True)
         except LanguageError as error:
             error.about = thing
             raise
-        _put_remarks(copy.document, elements[place], thing, remarks[place] if remarks else (), loading)
+        _put_comments(copy.document, elements[place], thing, remarks[place] if remarks else (), loading)
         owners += [thing] * (len(loading.open_references) - len(owners))
-    _close_references(copy, loading, owners)
+    _resolve_references(copy, loading, owners)
     return [elements[place] for place in sorted(elements)]
 
 
-def _put_remarks(
+def _put_comments(
     document: Tree, element: Element, thing: ConfigurationObject, remarks: tuple[str, ...], loading: Loading
 ) -> None:
     if isinstance(thing, (Monitor, RawXml)) or (isinstance(thing, (Properties, Node)) and not loading.exactly):
-        add_remarks(document, element, remarks)
+        add_comments(document, element, remarks)
         return
     if loading.exactly and isinstance(thing, (Container, Bundle)) and name_of(thing) in loading.former:
-        hand_over(document, loading.former[name_of(thing)], element)
+        copy_inner_comments(document, loading.former[name_of(thing)], element)
     if remarks or loading.exactly:
-        set_remarks(document, element, remarks)
+        set_comments(document, element, remarks)
 
 
-def _close_references(copy: WorkingCopy, loading: Loading, owners: list[ConfigurationObject]) -> None:
+def _resolve_references(copy: WorkingCopy, loading: Loading, owners: list[ConfigurationObject]) -> None:
     """Resolve forward references once the whole text is loaded. Raises LanguageError.
 
     `owners` holds the object that contains each reference.
@@ -161,7 +161,7 @@ def _close_references(copy: WorkingCopy, loading: Loading, owners: list[Configur
             copy.document.set_attribute(element, "id-ref", meant[element.get("id-ref", "")])
 
 
-def _refuse_second(thing: ConfigurationObject, names: set[str]) -> None:
+def _reject_duplicate(thing: ConfigurationObject, names: set[str]) -> None:
     """Reject a second object with the same ID, which would silently overwrite the first."""
     if isinstance(thing, (Properties, Node, Monitor, RawXml)):
         return

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
 from ipc import exit_codes
-from manage.configuration.load_objects import take_xml
+from manage.configuration.load_objects import update_from_xml
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
@@ -20,12 +20,12 @@ def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace")
     """Load a CIB into a working copy, updating objects or replacing the whole configuration. Raises Failure."""
     source = configuration_of(data, name)
     if method == "update":
-        take_xml(copy, source, [])
+        update_from_xml(copy, source, [])
         return
     ours, theirs = copy.root.find("nodes"), source.find("nodes")
     if ours is not None and theirs is not None and not len(theirs):
         source.replace(theirs, clone(ours))  # `replace` keeps the nodes, which `save` may have left out
-    copy.become(source)
+    copy.replace_configuration(source)
 
 
 def configuration_of(data: bytes, name: str) -> Element:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, parent_of
-from manage.configuration.sections import CONTAINERS, RESOURCES, a_kind, kind_of, outermost
+from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of, kind_with_article, outermost
 from manage.ground.errors import LanguageError
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...])
     for name in members:
         element = copy.find(name)
         if element is None or element.tag not in allowed:
-            what = "no such resource" if element is None else f"it is {a_kind(element)}"
+            what = "no such resource" if element is None else f"it is {kind_with_article(element)}"
             raise LanguageError(
                 kind,
                 f"'{name}' cannot be in {kind} '{container.get('id')}': {what}{copy.suggest(name, *allowed)}",

@@ -11,9 +11,9 @@ from cib.patches.diff import Touched
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, tag_of, to_canonical, to_line
 from manage.configuration.object_order import arrange, keys_of
-from manage.configuration.remarks import stand_above
+from manage.configuration.remarks import copy_comments_above
 from manage.configuration.sections import RESOURCES, configuration_in, section_for
-from manage.configuration.three_way import Tangled, Whose, weave
+from manage.configuration.three_way import ConflictingEdits, MergeSide, merge_three_way
 from manage.configuration.working_copy import WorkingCopy
 
 Key = tuple[str, str, str]
@@ -21,7 +21,7 @@ Key = tuple[str, str, str]
 Objects = dict[Key, Element]
 
 
-class Clash(Struct, frozen=True):
+class MergeConflict(Struct, frozen=True):
     """A merge conflict, with the original and both changed versions of an object. None means absent."""
 
     key: Key
@@ -34,16 +34,16 @@ class Clash(Struct, frozen=True):
         """The object's tag and ID, for messages."""
         return f"{self.key[1]} {self.key[2]}".strip()
 
-    def settled(self, winner: Whose) -> Element | None:
+    def resolved(self, winner: MergeSide) -> Element | None:
         """Return the merged object, resolving the conflicting parts in favour of `winner`."""
         try:
-            weave(self.was, self.theirs, self.yours)
-        except Tangled:
-            return weave(self.was, self.theirs, self.yours, winner=winner)
+            merge_three_way(self.was, self.theirs, self.yours)
+        except ConflictingEdits:
+            return merge_three_way(self.was, self.theirs, self.yours, winner=winner)
         return self.theirs if winner == "theirs" else self.yours  # The conflict involves another object.
 
 
-def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[Clash]]:
+def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[MergeConflict]]:
     """Return the current CIB with the working copy's changes applied, and the list of conflicts.
 
     A conflicting object keeps its version from the current CIB.
@@ -51,47 +51,47 @@ def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[Clash]]:
     document, yours = Document(clone(current)), Tree(clone(copy.root))
     root = configuration_in(document.root)
     before, after, now = top_objects(configuration_in(copy.base)), top_objects(yours.root), top_objects(root)
-    moved = _follow(before, (yours, after), (document, now))
+    moved = _merge_moved_resources(before, (yours, after), (document, now))
     touched = Touched(copy.document)
     untouched = {key for key, element in top_objects(copy.root).items() if element not in touched}
-    clashes, mine = list[Clash](), list[Clash]()
+    clashes, mine = list[MergeConflict](), list[MergeConflict]()
     for key in {**before, **after}:
         old, new, there = before.get(key), after.get(key), now.get(key)
         if key in untouched or _is_alike(old, new):
             continue
-        each = Clash(key, old, there, new)
+        each = MergeConflict(key, old, there, new)
         try:
-            made = None if key in moved else weave(old, there, new)
-        except Tangled:
+            made = None if key in moved else merge_three_way(old, there, new)
+        except ConflictingEdits:
             clashes.append(each)
             continue
         put_object(document, key, there, made, new)
         mine.append(each)
-    clashes += _twice(document, mine)
+    clashes += _revert_duplicates(document, mine)
     arrange(document, keys_of(copy.root), only_complete=True)
     if copy.cib.get("validate-with") != copy.base.get("validate-with"):
         document.set_attribute(document.root, "validate-with", copy.cib.get("validate-with", ""))
     return document, clashes
 
 
-def _follow(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Objects]) -> set[Key]:
+def _merge_moved_resources(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Objects]) -> set[Key]:
     """Carry one side's edits over to resources that the other side moved into a parent. Return their keys."""
     found: set[Key] = set()
     for key, old in before.items():
         if key[1] not in RESOURCES:
             continue
         for (tree, there), (_, others) in ((yours, theirs), (theirs, yours)):
-            if key in there or key not in others or says(others[key]) == says(old):
+            if key in there or key not in others or canonical_xml(others[key]) == canonical_xml(old):
                 continue
             for element in tree.root.iter(key[1]):
-                if element.get("id") == key[2] and says(element) == says(old):
+                if element.get("id") == key[2] and canonical_xml(element) == canonical_xml(old):
                     tree.replace(element, clone(others[key]))
                     found.add(key)
                     break
     return found
 
 
-def _twice(document: Tree, mine: list[Clash]) -> list[Clash]:
+def _revert_duplicates(document: Tree, mine: list[MergeConflict]) -> list[MergeConflict]:
     """Revert, and return as conflicts, changes that would put one resource into two different groups."""
     root = configuration_in(document.root)
     count = Counter(element.get("id", "") for element in root.iter(*RESOURCES))
@@ -121,7 +121,7 @@ def top_objects(root: Element) -> Objects:
     return found
 
 
-def says(element: Element | None) -> str:
+def canonical_xml(element: Element | None) -> str:
     """Return an object's canonical XML, which is independent of attribute order."""
     return "" if element is None else to_canonical(element)
 
@@ -130,7 +130,7 @@ def _is_alike(one: Element | None, other: Element | None) -> bool:
     """Return whether two objects are equivalent, trying the faster exact comparison first."""
     if one is None or other is None:
         return one is other
-    return to_line(one) == to_line(other) or says(one) == says(other)
+    return to_line(one) == to_line(other) or canonical_xml(one) == canonical_xml(other)
 
 
 def put_object(document: Tree, key: Key, there: Element | None, wanted: Element | None, model: Element | None) -> None:
@@ -140,13 +140,13 @@ def put_object(document: Tree, key: Key, there: Element | None, wanted: Element 
     """
     made = None if wanted is None else clone(wanted)
     if there is not None:
-        stand_above(document, there, model)
+        copy_comments_above(document, there, model)
         if made is None:
             document.remove(there)
         else:
             document.replace(there, made)
     elif made is not None and key[0]:
         document.insert(section_for(document, "", key[0]), made)
-        stand_above(document, made, model)
+        copy_comments_above(document, made, model)
     elif made is not None:
         document.replace(section_for(document, "", key[1]), made)

@@ -21,7 +21,7 @@ class NameIndex:
         self._seen = document.entries_since(0)
         self._elements: dict[_Key, dict[Element, None]] = {}
         self._keys: dict[Element, list[_Key]] = {}
-        self._note(descendants(configuration_in(document.root)), are_there=True)
+        self._reindex(descendants(configuration_in(document.root)), are_there=True)
 
     def objects(self, name: str) -> list[Element]:
         """Return all objects with this name or ID, nodes last."""
@@ -40,12 +40,12 @@ class NameIndex:
         """Return whether any element outside the object `without` has this ID."""
         return any(without is None or not _is_own(each, without) for each in self._find(_ID, identifier))
 
-    def naming(self, name: str) -> list[Element]:
+    def referring_to(self, name: str) -> list[Element]:
         """Return the constraints and tags that refer to `name`."""
         found = (_in_section(each, "constraints", "tags") for each in self._find(_NAMING, name))
         return [each for each in found if each is not None]
 
-    def is_named(self, name: str) -> bool:
+    def is_referenced(self, name: str) -> bool:
         """Return whether any element refers to `name`."""
         return bool(self._find(_NAMING, name))
 
@@ -66,11 +66,11 @@ class NameIndex:
         seen += new
         for entry in (*taken_back, *new):
             if isinstance(entry, AttributesChanged):
-                self._note([entry.element], are_there=self._document.contains(entry.element))
+                self._reindex([entry.element], are_there=self._document.contains(entry.element))
             else:
-                self._note(descendants(entry.node), are_there=self._document.contains(entry.node))
+                self._reindex(descendants(entry.node), are_there=self._document.contains(entry.node))
 
-    def _note(self, elements: Iterable[Element], *, are_there: bool) -> None:
+    def _reindex(self, elements: Iterable[Element], *, are_there: bool) -> None:
         for element in elements:
             for key in self._keys.pop(element, ()):
                 self._elements[key].pop(element, None)

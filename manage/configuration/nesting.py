@@ -58,12 +58,12 @@ class Nesting:
         """Return a resource's top-level ancestor, or the resource itself if it has no parent."""
         return (*self.containers(name), name)[0]
 
-    def nameable(self, name: str) -> str:
+    def constraint_target(self, name: str) -> str:
         """Return the ID that a constraint must use for a resource: its enclosing clone or bundle, if it has one."""
         outermost = self.outermost(name)
         return name if outermost == name or self._elements[outermost].tag == "group" else outermost
 
     def why_hidden(self, name: str) -> str:
         """Return the reason why constraints cannot refer to a resource, or an empty string if they can."""
-        holder = self.nameable(name)
+        holder = self.constraint_target(name)
         return "" if holder == name else f"'{name}' is inside {kind_of(self._elements[holder])} '{holder}'"

@@ -11,7 +11,7 @@ from contextlib import suppress
 import msgspec
 
 from crmd.client import Client, ClientError, names_server
-from manage.actions.other_nodes import AT_ONCE, NoWay, through_cluster
+from manage.actions.other_nodes import PARALLEL_NODES_MAX, ClusterTransportUnavailable, through_cluster
 from ocf.configured_addresses import canonical, link_addresses
 from ocf.machine_addresses import permanent_addresses
 
@@ -36,7 +36,7 @@ def known_to_cluster(client: Client) -> dict[str, str]:
     except ClientError:
         return found
     others = [name for name in status.view.names if name != status.node] if status.view else []
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         for addresses in pool.map(_query, others):
             found |= addresses
     for link in status.links:
@@ -52,7 +52,7 @@ def _query(node: str) -> dict[str, str]:
     try:
         through_cluster(node, [sys.executable, "-I", "-m", "ocf.machine_addresses"], _QUERY_S, b"", output)
         return _describe(node, msgspec.json.decode(output.getvalue(), type=dict[str, str]))
-    except (NoWay, msgspec.DecodeError):
+    except (ClusterTransportUnavailable, msgspec.DecodeError):
         return {}
 
 

@@ -17,7 +17,7 @@ _AGENTS = {
 _FILESYSTEMS = {"gfs2": "GFS2", "ocfs2": "OCFS2"}
 
 
-def what_needs_corosync(primitive: Element) -> str:
+def corosync_dependent_service(primitive: Element) -> str:
     """Return the display name of a resource's service if it requires Corosync, otherwise an empty string."""
     kind = (primitive.get("type") or "").lower()
     if kind == "filesystem":

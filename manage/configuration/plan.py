@@ -8,13 +8,13 @@ from cib.catalogue.runners import is_of_pacekeeper
 from cib.document import Document
 from manage.simulation.explanation import explain
 from manage.simulation.plans import PlannedStep, planned_steps
-from manage.simulation.standstill import Standstill, standstills
+from manage.simulation.standstill import InactiveReason, explain_inactive
 from manage.simulation.summary import TransitionSummary, summarize
 from manage.simulation.text import TextWriter
 from pengine.explain import resource as engine
 from pengine.explain.values import PartView
 from pengine.graph import Action
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
 
@@ -22,7 +22,7 @@ from pengine.unpack import unpack
 def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
     """Return one line per planned step, such as `will move db from n1 to n2`, followed by the scheduler's notes."""
     outcome = _outcome_of(data)
-    return [*map(announced, _steps(outcome)), *(f"note: {note}" for note in outcome.notes if notes)]
+    return [*map(format_step, _steps(outcome)), *(f"note: {note}" for note in outcome.notes if notes)]
 
 
 def steps_of(data: Document | bytes) -> list[PlannedStep]:
@@ -30,7 +30,7 @@ def steps_of(data: Document | bytes) -> list[PlannedStep]:
     return _steps(_outcome_of(data))
 
 
-def announced(step: PlannedStep) -> str:
+def format_step(step: PlannedStep) -> str:
     """Return a step as a line of a plan, such as `will move db from n1 to n2`."""
     return f"will {step.text}"
 
@@ -80,9 +80,9 @@ def explanation_of(data: Document | bytes, resource: str, node: str = "") -> lis
     return explain(_outcome_of(data, complete=True).cluster, resource, node)
 
 
-def standstills_of(data: Document | bytes, resources: list[str]) -> dict[str, Standstill]:
+def inactive_reasons_of(data: Document | bytes, resources: list[str]) -> dict[str, InactiveReason]:
     """Return the reason why each of the given resources is not running."""
-    return standstills(_outcome_of(data, complete=True).cluster, resources) if resources else {}
+    return explain_inactive(_outcome_of(data, complete=True).cluster, resources) if resources else {}
 
 
 def destinations_of(data: Document | bytes, resource: str) -> list[str]:
@@ -99,5 +99,5 @@ def _runs(part: PartView) -> bool:
 
 def _outcome_of(data: Document | bytes, *, complete: bool = False) -> Outcome:
     document = Document.of(data, "the configuration")
-    state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
+    state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
     return schedule(state, int(time.time()), complete=complete)

@@ -28,7 +28,7 @@ def in_order(holder: Element, tag: str) -> list[Element]:
     return sorted(sets, key=lambda each: (each.get("id") != BOOTSTRAP_OPTIONS, -score_or(each.get("score"))))
 
 
-def going_before(holder: Element, tag: str, name: str, value: str) -> list[str]:
+def override_notices(holder: Element, tag: str, name: str, value: str) -> list[str]:
     """Return a notice for each attribute set that overrides the given value, always or under a rule."""
     found: list[str] = []
     for content in in_order(holder, tag):
@@ -47,15 +47,15 @@ def going_before(holder: Element, tag: str, name: str, value: str) -> list[str]:
     return found
 
 
-def check_in_vain(document: Document) -> Iterable[Report]:
+def check_overridden(document: Document) -> Iterable[Report]:
     """Warn about each value that another set of the same element always overrides."""
     for section in (document.section(name) for name in ("crm_config", "rsc_defaults", "op_defaults", "resources")):
         for holder in descendants(section) if section is not None else ():
             for tag in SET_TAGS:
-                yield from _in_vain(in_order(holder, tag))
+                yield from _overridden_values(in_order(holder, tag))
 
 
-def _in_vain(sets: list[Element]) -> Iterable[Report]:
+def _overridden_values(sets: list[Element]) -> Iterable[Report]:
     decided: dict[str, tuple[str, str]] = {}
     for content in sets if len(sets) > 1 else ():
         if has_rule(content):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from cib.catalogue.objects import DEFAULTS, OBJECTS
 from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
-from manage.configuration.sections import RESOURCES, a_kind, section_for
+from manage.configuration.sections import RESOURCES, kind_with_article, section_for
 from manage.ground.errors import LanguageError, did_you_mean
 from manage.language.objects import RawXml
 from manage.language.read import NotExpressible
@@ -24,7 +24,7 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
     element = parse_xml(thing.text)
     strip_text(element)
     tag = tag_of(element)
-    if tag == "acl_user" and not copy.has_former_access:
+    if tag == "acl_user" and not copy.uses_legacy_acls:
         with suppress(NotExpressible):
             return copy.put(read(element), update)
     if tag not in _KINDS:
@@ -38,7 +38,7 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
         raise LanguageError("xml", f"<{tag}> has no id")
     previous = next((e for e in copy.find_all(identifier) if (e.tag == "node") == (tag == "node")), None)
     if previous is not None and not update:
-        raise LanguageError("xml", f"the id '{identifier}' is in use by {a_kind(previous)}", word=identifier)
+        raise LanguageError("xml", f"the id '{identifier}' is in use by {kind_with_article(previous)}", word=identifier)
     inner = [e.get("id", "") for e in descendants(element) if e.tag in RESOURCES and e is not element]
     if identifier in inner:
         raise LanguageError(

@@ -49,7 +49,7 @@ class Reference(Struct, frozen=True):
         assert holder is not None
         return next((value for each in _MARKS.get(self.attribute, ()) if (value := holder.get(each))), "")
 
-    def become(self, document: Tree, names: list[str]) -> None:
+    def replace_with(self, document: Tree, names: list[str]) -> None:
         """Replace the reference with `names`, which must be one name except in a set or tag. Remove an emptied set."""
         if len(names) == 1:
             document.set_attribute(self.element, self.attribute, names[0])
@@ -84,7 +84,7 @@ def permissions_of(root: Element) -> list[Element]:
     return [element for section in root.iterchildren("acls") for element in section.iter(*PERMISSIONS)]
 
 
-def stand_ins(root: Element) -> dict[str, list[str]]:
+def tag_and_template_members(root: Element) -> dict[str, list[str]]:
     """Return the resources that each tag and template expands to in a constraint."""
     found: dict[str, list[str]] = {each.get("id", ""): [] for each in root.iterfind("resources/template")}
     for primitive in root.iterfind("resources//primitive[@template]"):
@@ -151,7 +151,7 @@ def _drop_from(document: Tree, element: Element, identifier: str) -> bool:
         if reference.name == identifier:
             if not reference.is_listed:
                 return True
-            reference.become(document, [])
+            reference.replace_with(document, [])
     return not children(element) if element.tag == "tag" else simplify(document, element)
 
 

@@ -13,19 +13,19 @@ from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, te
 from manage.configuration.sections import CONTAINERS, RESOURCES
 
 
-def remarks_of(element: Element) -> tuple[str, ...]:
+def comment_lines(element: Element) -> tuple[str, ...]:
     """Return an object's comments as lines that start with `#`."""
-    return (*remarks_above(element), *_lines(_inside(element)))
+    return (*comment_lines_above(element), *_lines(_inside(element)))
 
 
-def remarks_above(element: Element) -> tuple[str, ...]:
+def comment_lines_above(element: Element) -> tuple[str, ...]:
     """Return the comment lines that precede an object's element."""
     return _lines(comments_above(element))
 
 
-def set_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
+def set_comments(document: Tree, element: Element, remarks: Sequence[str]) -> None:
     """Replace the comments of an object."""
-    if remarks_of(element) == tuple(remarks):
+    if comment_lines(element) == tuple(remarks):
         return
     for comment in (*comments_above(element), *_inside(element)):
         document.remove(comment)
@@ -33,21 +33,21 @@ def set_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> Non
         document.insert(element, make_comment(remark), 0)
 
 
-def add_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
+def add_comments(document: Tree, element: Element, remarks: Sequence[str]) -> None:
     """Add comments to an object, skipping those that it already has."""
-    known = remarks_of(element) if remarks else ()
+    known = comment_lines(element) if remarks else ()
     new = [remark for remark in remarks if remark not in known]
     if new:
-        set_remarks(document, element, (*known, *new))
+        set_comments(document, element, (*known, *new))
 
 
-def hand_over(document: Tree, old: Element, new: Element) -> None:
+def copy_inner_comments(document: Tree, old: Element, new: Element) -> None:
     """Copy the comments inside an object to the element that replaces it."""
     for comment in reversed(_inside(old)):
         document.insert(new, clone(comment), 0)
 
 
-def stand_above(document: Tree, element: Element, model: Element | None) -> None:
+def copy_comments_above(document: Tree, element: Element, model: Element | None) -> None:
     """Replace the comments above `element` with those above `model`, an element of another document."""
     wanted = [] if model is None else [text_of_comment(comment) for comment in comments_above(model)]
     if [text_of_comment(comment) for comment in comments_above(element)] != wanted:

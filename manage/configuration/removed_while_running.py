@@ -18,7 +18,7 @@ from manage.status.activity import active_among
 from manage.status.reader import read_status
 
 
-def let_go(before: Element, after: Element, agreed: Collection[str] = ()) -> list[str]:
+def removed_running_primitives(before: Element, after: Element, agreed: Collection[str] = ()) -> list[str]:
     """Return the running primitives of `before` that are missing from `after`, in document order.
 
     `agreed` lists primitives to ignore because the user deleted them explicitly with force.
@@ -28,7 +28,7 @@ def let_go(before: Element, after: Element, agreed: Collection[str] = ()) -> lis
     return active_among(before, gone) if gone else []
 
 
-class Fate(Struct, frozen=True):
+class RemovalEffect(Struct, frozen=True):
     """Messages, without a full stop, that predict what happens to removed running resources."""
 
     of_all: str
@@ -36,20 +36,20 @@ class Fate(Struct, frozen=True):
     """The message for only the resources that would keep running. Empty if all would stop."""
 
 
-def fate_of(names: list[str], after: Document, decision: TransitionSummary | None = None) -> Fate:
+def predict_removal(names: list[str], after: Document, decision: TransitionSummary | None = None) -> RemovalEffect:
     """Predict whether removed resources will stop, running the scheduler unless `decision` is given."""
     try:
         decision = decision or summary_of(after)
     except CibError:
-        return Fate(not_configured(names))
+        return RemovalEffect(not_configured(names))
     stops = {base_name(each.resource) for each in decision.resources if each.change == "Stop" and not each.blocked}
     stopped = [name for name in names if name in stops]
     stopping = f"{not_configured(stopped)}: the cluster will stop {'it' if len(stopped) == 1 else 'them'}"
     if not (left := [name for name in names if name not in stops]):
-        return Fate(stopping)
+        return RemovalEffect(stopping)
     verb = "is not in the new configuration" if len(left) == 1 else "are not in the new configuration"
     staying = f"{', '.join(left)} {verb} but will keep running {_cause(left, after)}"
-    return Fate(f"{stopping}; {staying}" if stopped else staying, staying)
+    return RemovalEffect(f"{stopping}; {staying}" if stopped else staying, staying)
 
 
 def not_configured(names: list[str]) -> str:

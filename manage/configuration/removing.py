@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from cib.catalogue.objects import CONSTRAINTS
 from cib.tree.xml import Element, children, parent_of, tag_of
 from manage.configuration.references import drop_references
-from manage.configuration.remarks import set_remarks
+from manage.configuration.remarks import set_comments
 from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id
 from manage.ground.errors import LanguageError
 
@@ -34,7 +34,7 @@ def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
         _dissolve(copy, element)
         return
     parent = parent_of(element)
-    set_remarks(copy.document, element, ())
+    set_comments(copy.document, element, ())
     copy.document.remove(element)
     if tag == "fencing-topology":
         return
@@ -56,7 +56,7 @@ def _drop_if_empty(copy: WorkingCopy, container: Element) -> None:
 
 
 def _dissolve(copy: WorkingCopy, container: Element) -> None:
-    """Remove a group or clone but keep its members. `WorkingCopy.following` redirects references to them."""
+    """Remove a group or clone but keep its members. `WorkingCopy.updating_references` redirects references to them."""
     name, parent = object_id(container), parent_of(container)
     assert parent is not None
     members = [child for child in children(container) if child.tag in RESOURCES]

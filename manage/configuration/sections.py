@@ -35,7 +35,7 @@ def kind_of(element: Element) -> str:
     return KIND_OF.get(tag_of(element), tag_of(element))
 
 
-def a_kind(element: Element) -> str:
+def kind_with_article(element: Element) -> str:
     """Return an object's type with an article, such as `a group` or `an order`."""
     kind = kind_of(element)
     return f"{'an' if kind[0] in 'aeiou' else 'a'} {kind}"

@@ -16,7 +16,7 @@ from cib.tree.xml import (
 )
 from manage.configuration.object_order import as_shown
 from manage.configuration.references import refers_to
-from manage.configuration.remarks import remarks_above, remarks_of
+from manage.configuration.remarks import comment_lines, comment_lines_above
 from manage.configuration.sections import configuration_in, kind_of, object_id, objects_of, outermost, section_for
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError, did_you_mean
@@ -94,9 +94,9 @@ def text_of(
     for element in elements:
         try:
             thing = read(element)
-            out += remarks_of(element)
+            out += comment_lines(element)
         except NotExpressible:
-            out += remarks_above(element)
+            out += comment_lines_above(element)
             thing = RawXml(to_text(_in_its_section(without_secrets(element, obscure), element)))
         out.append(write(thing, writer))
     return "".join(f"{line}\n" for line in out)

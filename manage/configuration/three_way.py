@@ -8,7 +8,7 @@ from cib.tree.xml import Element, children, clone, is_comment, new_element, tag_
 
 _MEMBERS_IN_ORDER = ("group", "clone", "master")
 _PAIRS = ("cluster_property_set", "meta_attributes", "utilization")
-_WOVEN = (*_MEMBERS_IN_ORDER, *_PAIRS, "primitive", "template", "node")
+_MERGEABLE = (*_MEMBERS_IN_ORDER, *_PAIRS, "primitive", "template", "node")
 """Elements whose children can be merged independently.
 
 A resource's parameters cannot, because values such as an address and its netmask belong together. The same is true of
@@ -17,50 +17,50 @@ operation lists, rules and constraints.
 _PAIRS_OF_NODES = "instance_attributes"
 
 Key = tuple[str, str]
-Whose = Literal["", "theirs", "yours"]
+MergeSide = Literal["", "theirs", "yours"]
 
 
-def weave(
-    old: Element | None, theirs: Element | None, yours: Element | None, around: str = "", winner: Whose = ""
+def merge_three_way(
+    old: Element | None, theirs: Element | None, yours: Element | None, around: str = "", winner: MergeSide = ""
 ) -> Element | None:
     """Merge two changed versions of `old`. None represents an absent element, and `around` is the parent's tag.
 
-    On a conflict, `winner` supplies the smallest conflicting part. Raises `Tangled` if no winner is given.
+    On a conflict, `winner` supplies the smallest conflicting part. Raises `ConflictingEdits` if no winner is given.
     """
     try:
-        return _weave(old, theirs, yours, around, winner)
-    except Tangled:
+        return _merge(old, theirs, yours, around, winner)
+    except ConflictingEdits:
         if not winner:
             raise
     won = theirs if winner == "theirs" else yours
     return None if won is None else clone(won)
 
 
-def _weave(
-    old: Element | None, theirs: Element | None, yours: Element | None, around: str, winner: Whose
+def _merge(
+    old: Element | None, theirs: Element | None, yours: Element | None, around: str, winner: MergeSide
 ) -> Element | None:
     if _same(yours, old):
         return None if theirs is None else clone(theirs)
     if _same(theirs, old) or _same(theirs, yours):
         return None if yours is None else clone(yours)
     if theirs is None or yours is None or tag_of(theirs) != tag_of(yours):
-        raise Tangled
+        raise ConflictingEdits
     tag = tag_of(theirs)
-    if tag not in _WOVEN and (tag, around) != (_PAIRS_OF_NODES, "node"):
-        raise Tangled
+    if tag not in _MERGEABLE and (tag, around) != (_PAIRS_OF_NODES, "node"):
+        raise ConflictingEdits
     if old is None:
         if tag not in (*_PAIRS, _PAIRS_OF_NODES):
-            raise Tangled  # Both sides added a different element.
+            raise ConflictingEdits  # Both sides added a different element.
         old = new_element(tag)
-    if _remarks(yours) != _remarks(old) or any(part.tag == "rule" for part in (*children(theirs), *children(yours))):
-        raise Tangled
+    if _comments(yours) != _comments(old) or any(part.tag == "rule" for part in (*children(theirs), *children(yours))):
+        raise ConflictingEdits
     woven = clone(theirs)
-    _weave_attributes(woven, dict(old.items()), dict(yours.items()), winner)
-    _weave_parts(woven, old, theirs, yours, winner)
+    _merge_attributes(woven, dict(old.items()), dict(yours.items()), winner)
+    _merge_children(woven, old, theirs, yours, winner)
     return woven
 
 
-class Tangled(Exception):
+class ConflictingEdits(Exception):
     """Both sides of a merge changed the same item in different ways."""
 
 
@@ -70,17 +70,17 @@ def _same(one: Element | None, other: Element | None) -> bool:
     return to_canonical(one) == to_canonical(other)
 
 
-def _remarks(element: Element) -> list[str]:
+def _comments(element: Element) -> list[str]:
     return [text_of_comment(part) for part in element if is_comment(part)]
 
 
-def _weave_attributes(woven: Element, old: dict[str, str], yours: dict[str, str], winner: Whose) -> None:
+def _merge_attributes(woven: Element, old: dict[str, str], yours: dict[str, str], winner: MergeSide) -> None:
     for name in {**old, **yours}:
         if old.get(name) == yours.get(name):
             continue
         if woven.get(name) not in (old.get(name), yours.get(name)) and winner != "yours":
             if not winner:
-                raise Tangled
+                raise ConflictingEdits
             continue
         if name in yours:
             woven.set(name, yours[name])
@@ -88,10 +88,10 @@ def _weave_attributes(woven: Element, old: dict[str, str], yours: dict[str, str]
             woven.attrib.pop(name, None)
 
 
-def _weave_parts(woven: Element, old: Element, theirs: Element, yours: Element, winner: Whose) -> None:
+def _merge_children(woven: Element, old: Element, theirs: Element, yours: Element, winner: MergeSide) -> None:
     before, there, here = _by_key(old), _by_key(theirs), _by_key(yours)
     parts = {
-        key: weave(before.get(key), there.get(key), here.get(key), tag_of(woven), winner)
+        key: merge_three_way(before.get(key), there.get(key), here.get(key), tag_of(woven), winner)
         for key in {**there, **here, **before}
     }
     for part in children(woven):
@@ -103,23 +103,25 @@ def _weave_parts(woven: Element, old: Element, theirs: Element, yours: Element, 
             woven.append(part_)
 
 
-def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key], winner: Whose) -> list[Key]:
+def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key], winner: MergeSide) -> list[Key]:
     """Merge the order of the children. Group order is start order, so changes on both sides conflict."""
     if theirs == old:
         return yours
     if yours != old and tag in _MEMBERS_IN_ORDER and not winner:
-        raise Tangled
+        raise ConflictingEdits
     if winner == "yours" and yours != old:
         return [*yours, *(key for key in theirs if key not in yours)]
     return [*theirs, *(key for key in yours if key not in theirs)]
 
 
 def _by_key(element: Element) -> dict[Key, Element]:
-    """Index an element's children, nvpairs by name and others by ID. Raises `Tangled` for duplicates and id-refs."""
+    """Index an element's children, nvpairs by name and others by ID. Raises `ConflictingEdits` for duplicates
+    and id-refs.
+    """
     found: dict[Key, Element] = {}
     for part in children(element):
         key = tag_of(part), part.get("name" if part.tag == "nvpair" else "id", "")
         if key in found or "id-ref" in part.attrib:
-            raise Tangled
+            raise ConflictingEdits
         found[key] = part
     return found

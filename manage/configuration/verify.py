@@ -16,10 +16,10 @@ from ipc.version import NAME
 from manage.configuration.fencing_check import check_fencing
 from manage.configuration.migration_check import check_migration
 from manage.configuration.nesting import Nesting
-from manage.configuration.on_corosync import what_needs_corosync
-from manage.configuration.precedence import check_in_vain
-from manage.configuration.references import constraints_of, matches, references_of, stand_ins
-from manage.configuration.sections import a_kind
+from manage.configuration.on_corosync import corosync_dependent_service
+from manage.configuration.precedence import check_overridden
+from manage.configuration.references import constraints_of, matches, references_of, tag_and_template_members
+from manage.configuration.sections import kind_with_article
 
 
 def verify_cib(data: bytes, source: str = "") -> list[Report]:
@@ -36,18 +36,23 @@ def verify(document: Document) -> list[Report]:
     """Return all problems in a parsed CIB, errors first."""
     reports = list(validate(document))
     if not any(report.severity == "error" for report in reports):
-        reports += [*check(document), *check_void(document), *check_fencing(document), *check_in_vain(document)]
-        reports += check_engine(document)
+        reports += [
+            *check(document),
+            *check_ignored_constraints(document),
+            *check_fencing(document),
+            *check_overridden(document),
+        ]
+        reports += check_cluster_stack(document)
         reports += check_migration(document)
     return sorted(reports, key=lambda report: report.severity != "error")
 
 
-def check_engine(document: Document) -> Iterator[Report]:
+def check_cluster_stack(document: Document) -> Iterator[Report]:
     """Warn about each resource that requires Corosync if the cluster uses the native stack."""
     stacks = document.root.iterfind("configuration/crm_config//nvpair[@name='cluster-infrastructure']")
     if any(pair.get("value") == NAME for pair in stacks):
         for each in document.root.iter("primitive", "template"):
-            if what := what_needs_corosync(each):
+            if what := corosync_dependent_service(each):
                 text = (
                     f"{what} requires Corosync, but this cluster uses the native stack. Switch the cluster "
                     "stack: run 'crm cluster engine corosync'"
@@ -62,17 +67,17 @@ def check_engine(document: Document) -> Iterator[Report]:
 VOID = "constraint.void"
 
 
-def check_void(document: Document) -> Iterator[Report]:
+def check_ignored_constraints(document: Document) -> Iterator[Report]:
     """Report each constraint that the cluster ignores wholly or in part, with the reason and the fix."""
     root = document.section("configuration")
     if root is None:
         return
-    nesting, stands_for = Nesting.of(root), stand_ins(root)
+    nesting, stands_for = Nesting.of(root), tag_and_template_members(root)
     for constraint in constraints_of(root):
         for name in dict.fromkeys(reference.name for reference in references_of(constraint)):
             if name in nesting:
                 if why := nesting.why_hidden(name):
-                    yield _report("error", f"{why}. Refer to '{nesting.nameable(name)}' instead", constraint)
+                    yield _report("error", f"{why}. Refer to '{nesting.constraint_target(name)}' instead", constraint)
                 continue
             for member in stands_for.get(name, ()):
                 if why := _why_no_member(root, nesting, member):
@@ -87,12 +92,12 @@ def _why_no_member(root: Element, nesting: Nesting, member: str) -> str:
     """Return why a constraint cannot apply to a member of a tag or template, or an empty string if it can."""
     if member in nesting:
         why = nesting.why_hidden(member)
-        return f"{why}. Refer to '{nesting.nameable(member)}' instead" if why else ""
+        return f"{why}. Refer to '{nesting.constraint_target(member)}' instead" if why else ""
     element = find_by_id(root, member)
     return (
         "no object has that id. Correct the reference"
         if element is None
-        else (f"that is {a_kind(element)}, not a resource. Correct the reference")
+        else (f"that is {kind_with_article(element)}, not a resource. Correct the reference")
     )
 
 

@@ -13,7 +13,7 @@ from cib.values.reports import Report
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 
-ATTENTION = frozenset(
+FAILING_WARNINGS = frozenset(
     {
         "constraint.role", "constraint.void", "meta.value", "node.duplicate", "node.unclean", "option.deprecated",
         "requires.fencing", "schema.none", "upgrade",

@@ -27,7 +27,7 @@ class Checkpoint(Struct, frozen=True):
     """The objects that the next commit changed. Empty if it changed only attributes of the root element."""
 
 
-def kept_versions(directory: Path) -> tuple[ArchivedCib, ...]:
+def read_archived_versions(directory: Path) -> tuple[ArchivedCib, ...]:
     """Return the archived configurations, the current one first. Raises Failure if there is no earlier one."""
     try:
         found = archived(directory)
@@ -48,11 +48,11 @@ def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
     return found
 
 
-def take_version(copy: WorkingCopy, version: ArchivedCib) -> None:
+def load_version(copy: WorkingCopy, version: ArchivedCib) -> None:
     """Load an archived configuration into a working copy, ready to be committed. Raises Failure."""
-    take_document(copy, Path(version.path).read_bytes(), version.path)
+    load_configuration_from(copy, Path(version.path).read_bytes(), version.path)
 
 
-def take_document(copy: WorkingCopy, data: bytes, name: str) -> None:
+def load_configuration_from(copy: WorkingCopy, data: bytes, name: str) -> None:
     """Replace a working copy's configuration with the one in `data`. Raises Failure."""
     load_xml(copy, data, name)

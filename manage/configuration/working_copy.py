@@ -14,8 +14,8 @@ from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
 from cib.tree.schema_versions import version_of
 from cib.tree.xml import Element, children, clone, parent_of, parse_xml, shell_of, tag_of, to_line, without_status
-from manage.configuration.constraints_follow import Around, Following, pattern_changes
-from manage.configuration.former_options import bring_up_to_date
+from manage.configuration.constraints_follow import ObjectScope, ReferenceUpdater, pattern_changes
+from manage.configuration.former_options import upgrade_legacy_options
 from manage.configuration.masked_values import unmask
 from manage.configuration.members import set_members
 from manage.configuration.merge_options import merge
@@ -23,13 +23,13 @@ from manage.configuration.name_index import NameIndex
 from manage.configuration.precedence import has_rule
 from manage.configuration.raw_xml import put_raw
 from manage.configuration.references import constraints_of, rename_references
-from manage.configuration.remarks import add_remarks, hand_over
+from manage.configuration.remarks import add_comments, copy_inner_comments
 from manage.configuration.removing import remove_object
 from manage.configuration.sections import (
     RESOURCES,
-    a_kind,
     configuration_in,
     kind_of,
+    kind_with_article,
     object_id,
     objects_of,
     outermost,
@@ -39,8 +39,8 @@ from manage.configuration.sections import (
 from manage.configuration.value_paths import find_value
 from manage.ground.errors import LanguageError, did_you_mean
 from manage.language.build import Context, OpenReference
-from manage.language.doubts import doubts
-from manage.language.kinds.access import in_former_access
+from manage.language.doubts import warnings_for_object
+from manage.language.kinds.access import to_legacy_acl
 from manage.language.kinds.cluster import DEFAULT_SET_IDS
 from manage.language.kinds.resources import OPERATION
 from manage.language.objects import (
@@ -100,7 +100,7 @@ class WorkingCopy:
         self.is_running = is_running or (lambda resource: False)
         self.notices: list[str] = []
         """Messages about the side effects of edits. The caller clears the list after displaying it."""
-        self.let_go: set[str] = set()
+        self.confirmed_removals: set[str] = set()
         """Primitives that were deleted with force or renamed. A commit does not ask again if they are running."""
         self._pending_comments: list[str] = []
         self.loading: Loading | None = None
@@ -124,7 +124,7 @@ class WorkingCopy:
         """Create a working copy whose pending changes turn the configuration of `base` into the one in `cib`."""
         copy = cls(base)
         copy.document.set_attributes(copy.cib, cib.items())
-        copy.become(clone(configuration_in(cib)))
+        copy.replace_configuration(clone(configuration_in(cib)))
         return copy
 
     @property
@@ -221,7 +221,7 @@ class WorkingCopy:
         changes, taken_back = compare_by_journal(self.base, self.document), list[JournalEntry]()
         while self._done:
             line, self._noted = self._done.pop()
-            taken_back += self.document.take_back(self._noted)
+            taken_back += self.document.undo_for_redo(self._noted)
             if compare_by_journal(self.base, self.document) != changes:
                 self._undone.append((line, taken_back))
                 return line
@@ -239,7 +239,7 @@ class WorkingCopy:
         return line
 
     @contextmanager
-    def whole(self) -> Iterator[None]:
+    def atomic(self) -> Iterator[None]:
         """Roll back all changes and notices if the enclosed block raises an exception."""
         mark, said = self.document.mark(), list(self.notices)
         try:
@@ -250,13 +250,15 @@ class WorkingCopy:
             raise
 
     @contextmanager
-    def following(self, *, may_add: bool = True, equips: bool = False, scope: Around | None = None) -> Iterator[None]:
+    def updating_references(
+        self, *, may_add: bool = True, equips: bool = False, scope: ObjectScope | None = None
+    ) -> Iterator[None]:
         """After the enclosed block, update references to resources that moved into or out of groups and clones."""
-        following = Following(self.document, scope, may_add=may_add, equips=equips)
+        following = ReferenceUpdater(self.document, scope, may_add=may_add, equips=equips)
         yield
-        self.notices += following.catch_up()
+        self.notices += following.update_references()
 
-    def become(self, configuration: Element) -> None:
+    def replace_configuration(self, configuration: Element) -> None:
         """Replace the whole configuration with the given detached element."""
         if parent_of(self.root) is None:
             self.document.insert(self.cib, configuration)
@@ -275,7 +277,7 @@ class WorkingCopy:
             self._pending_comments.append(text)
             return
         thing = parse_line(line) if words is None else parse_words(words, line)
-        with self.whole():
+        with self.atomic():
             try:
                 element = self.put(thing)
             except LanguageError as error:
@@ -283,12 +285,12 @@ class WorkingCopy:
                     error.line, error.start, error.end = line, *_span_of(line, error.word)
                 raise
             if self._pending_comments:
-                add_remarks(self.document, element, self._pending_comments)
+                add_comments(self.document, element, self._pending_comments)
                 self._pending_comments = []
-            self.notices += bring_up_to_date(self.document, element)
-            self.notices += doubts(thing)
+            self.notices += upgrade_legacy_options(self.document, element)
+            self.notices += warnings_for_object(thing)
 
-    def forget_comments(self) -> None:
+    def discard_pending_comments(self) -> None:
         """Discard pending comments, because they were not immediately followed by an object."""
         self._pending_comments = []
 
@@ -302,10 +304,10 @@ class WorkingCopy:
         is_new = not isinstance(thing, RawXml) and not (
             self.index.all_with_id(thing.id) and self._previous(thing) is not None
         )
-        around = Around(self.index, thing.id, _members_of(thing)) if is_new else None
-        if around is not None and not around.may_follow(_named_by(thing)):
+        around = ObjectScope(self.index, thing.id, _members_of(thing)) if is_new else None
+        if around is not None and not around.may_need_update(_named_by(thing)):
             return self._put(thing, update)
-        with self.following(scope=around):
+        with self.updating_references(scope=around):
             return self._put(thing, update)
 
     def _put(self, thing: ConfigurationObject, update: bool) -> Element:
@@ -313,7 +315,7 @@ class WorkingCopy:
             return self._add_monitor(thing)
         if isinstance(thing, RawXml):
             return put_raw(self, thing, update)
-        if isinstance(thing, User) and not self.has_former_access:
+        if isinstance(thing, User) and not self.uses_legacy_acls:
             return self._put_user(thing, update)
         previous = self._previous(thing)
         former, exactly = previous, False
@@ -326,18 +328,18 @@ class WorkingCopy:
         if previous is not None and not (merging or update) and tag_of(previous) != "fencing-topology":
             raise LanguageError(
                 kind_of(previous),
-                f"the id '{object_id(previous)}' is in use by {a_kind(previous)}: choose another id, or "
+                f"the id '{object_id(previous)}' is in use by {kind_with_article(previous)}: choose another id, or "
                 "edit the existing object",
                 word=object_id(previous),
             )
         element = build(thing, self._context_without(previous), former)
-        if element.tag == "acl_role" and self.has_former_access:
-            in_former_access(element)
+        if element.tag == "acl_role" and self.uses_legacy_acls:
+            to_legacy_acl(element)
         self.notices += unmask(element, self.root, self.base)
         if previous is not None and not isinstance(thing, Properties) and not _is_alike(previous, element):
             raise LanguageError(
                 kind_of(element),
-                f"'{object_id(previous)}' already exists as {a_kind(previous)}",
+                f"'{object_id(previous)}' already exists as {kind_with_article(previous)}",
                 word=object_id(previous),
             )
         if isinstance(thing, Properties) and not (exactly or (update and thing.id)):
@@ -348,7 +350,7 @@ class WorkingCopy:
             merge(self.document, previous, element)
             element = previous
         else:
-            _take_place(self.document, previous, element)
+            _replace_object(self.document, previous, element)
         if isinstance(thing, (Container, Bundle)):
             set_members(self, element, _members_of(thing))
         return element
@@ -363,7 +365,7 @@ class WorkingCopy:
         return self._context_without(None).free_id(wanted)
 
     @property
-    def has_former_access(self) -> bool:
+    def uses_legacy_acls(self) -> bool:
         """Whether the CIB uses the ACL syntax from before schema pacemaker-2.0."""
         return version_of(self.schema) < (2, 0)
 
@@ -396,7 +398,9 @@ class WorkingCopy:
             wanted = thing.id or ("" if thing.content.reference else DEFAULT_SET_IDS[thing.keyword])
             found = self.index.with_id(wanted) if wanted else None
             if found is not None and kind_of(found) != thing.keyword:
-                raise LanguageError(thing.keyword, f"the id '{wanted}' is in use by {a_kind(found)}", word=wanted)
+                raise LanguageError(
+                    thing.keyword, f"the id '{wanted}' is in use by {kind_with_article(found)}", word=wanted
+                )
             return found
         if isinstance(thing, Node):
             nodes = [e for name in (thing.name, thing.id) if name for e in self.find_all(name) if e.tag == "node"]
@@ -460,7 +464,7 @@ class WorkingCopy:
                     raise LanguageError("modgroup", f"'{neighbour}' is not in group '{group}' ({', '.join(members)})")
                 place = members.index(neighbour) + (where == "after")
             members.insert(place, member)
-        with self.whole(), self.following(equips=True):
+        with self.atomic(), self.updating_references(equips=True):
             set_members(self, element, tuple(members))
 
     # --- removing, renaming, values
@@ -469,14 +473,14 @@ class WorkingCopy:
         """Delete objects and update the references to them. Deleting a running resource requires `force`."""
         before = primitives(self.root) if force else []
         named = [(identifier, self.find(identifier)) for identifier in identifiers]
-        with self.whole(), self.following():
+        with self.atomic(), self.updating_references():
             for identifier, element in named:
                 if element is None:
                     raise LanguageError("delete", f"there is no object '{identifier}'{self.suggest(identifier)}")
                 if self.root in element.iterancestors():  # It may have been removed with another object.
                     remove_object(self, element, force)
         if force:
-            self.let_go.update(set(before).difference(primitives(self.root)))
+            self.confirmed_removals.update(set(before).difference(primitives(self.root)))
 
     def rename(self, old: str, new: str, force: bool = False) -> None:
         """Change an object's id everywhere."""
@@ -484,21 +488,21 @@ class WorkingCopy:
         if element is None:
             raise LanguageError("rename", f"there is no object '{old}'{self.suggest(old)}")
         if element.tag in ("node", "cluster_property_set", "fencing-topology", "meta_attributes"):
-            raise LanguageError("rename", f"{a_kind(element)} cannot be renamed")
+            raise LanguageError("rename", f"{kind_with_article(element)} cannot be renamed")
         if self.index.with_id(new) is not None:
             raise LanguageError("rename", f"the id '{new}' is in use")
         if element.tag in ("primitive", "bundle") and not force and self.is_running(old):
             raise LanguageError("rename", f"resource '{old}' is running: stop it first, or use --force")
-        with self.whole():
+        with self.atomic():
             self.document.set_attribute(element, "id", new)
             rename_references(self.document, old, new)
             if element.tag in RESOURCES and outermost(element) is element:
                 self.notices += [said for each in constraints_of(self.root) for said in pattern_changes(each, old, new)]
-        self.let_go.add(old)
+        self.confirmed_removals.add(old)
 
     def set_value(self, path: str, value: str) -> None:
         """Change the existing value at the path `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`."""
-        with self.whole():
+        with self.atomic():
             target, attribute = find_value(self, path)
             self.document.set_attribute(target, attribute, value)
             if target.tag == "op" and attribute == "interval":
@@ -563,9 +567,9 @@ def _named_by(thing: ConfigurationObject) -> list[str]:
     return thing.named if isinstance(thing, Constraint) else []
 
 
-def _take_place(document: Document, previous: Element, element: Element) -> None:
+def _replace_object(document: Document, previous: Element, element: Element) -> None:
     """Replace an object with its new version, carrying over its members and comments."""
-    hand_over(document, previous, element)
+    copy_inner_comments(document, previous, element)
     for child in children(previous):
         if child.tag in RESOURCES:
             document.remove(child)

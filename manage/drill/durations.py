@@ -32,7 +32,7 @@ class Durations:
         """Return the most recent successful run of an operation on a node, if any."""
         return self._last.get((resource, node, task))
 
-    def until_acting(self, *, remote: bool, fences: bool) -> int:
+    def recovery_delay(self, *, remote: bool, fences: bool) -> int:
         """Return the time from the failure of a member or remote node until recovery begins."""
         deadtime, grace = self._evidence.deadtime_ms, self._evidence.stop_grace_ms
         if not remote:
@@ -44,11 +44,11 @@ class Durations:
         """Return how long it takes for `members` nodes to try in turn to connect to a dead remote node."""
         return members * silence_ms(self._evidence.deadtime_ms)
 
-    def of(self, action: Action) -> int:
+    def estimate(self, action: Action) -> int:
         """Estimate an action's duration from its last run on the same node, or else from the slowest other node."""
         node = action.node_name or ""
         if is_fencing(action):
-            return self._of_fencing(node, 1000 * (leading_integer(meta(action, "priority_fencing_delay")) or 0))
+            return self._estimate_fencing(node, 1000 * (leading_integer(meta(action, "priority_fencing_delay")) or 0))
         if action.kind != RSC_OP or action.resource is None:
             return 0
         name = base_name(action.resource.id)
@@ -57,7 +57,7 @@ class Durations:
         took = there.took_ms if there is not None else self._longest.get((name, task), 0)
         return took + (0 if action.task == "monitor" else leading_integer(meta(action, "start_delay")) or 0)
 
-    def _of_fencing(self, node: str, spared_ms: int) -> int:
+    def _estimate_fencing(self, node: str, spared_ms: int) -> int:
         """Estimate the time to fence a node.
 
         Use the duration of its last fencing, or the configured delays plus the device's last response time if that is

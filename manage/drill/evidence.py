@@ -25,11 +25,11 @@ from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import library, ring_files
 from heartbeat.messages import Status
 from ipc.directories import NodeDirectories, other_corosync_conf
-from manage.actions.other_nodes import AT_ONCE
+from manage.actions.other_nodes import PARALLEL_NODES_MAX
 from manage.backend import Backend
-from manage.drill.votes import Votes, of_corosync
-from manage.history.incidents import account_in
-from manage.replication.readings import take_readings
+from manage.drill.votes import Votes, corosync_votes
+from manage.history.incidents import decode_incidents
+from manage.replication.readings import query_instances
 from manage.replication.replicas import Reading
 from manage.status.live_parts import fencing_views
 from manage.status.model import FencingView
@@ -66,7 +66,7 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
         members, fencings, messaging = client.state().members, client.fence_history(), client.messaging()
     except ClientError:
         return Evidence()
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         told = [each for answers in pool.map(lambda member: list(_ask(member)), members) for each in answers]
     starts = tuple(each for each in told if isinstance(each, Starts))
     checks = tuple(each for each in told if isinstance(each, FencingChecked))
@@ -79,7 +79,7 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
 def with_readings(evidence: Evidence, document: Document) -> Evidence:
     """Query the replicated databases of the running cluster, and add their answers."""
     try:
-        return replace(evidence, readings=take_readings(document))
+        return replace(evidence, readings=query_instances(document))
     except CibError:  # the forecast reports an unusable configuration
         return evidence
 
@@ -88,7 +88,7 @@ def _ask(member: str) -> Iterator[Starts | FencingChecked]:
     try:
         with Client.connect() as client:
             yield client.check_fencing(member, last=True)
-            account = account_in(client.incidents(member, ONLY_STARTS))
+            account = decode_incidents(client.incidents(member, ONLY_STARTS))
     except ClientError:
         return
     if isinstance(account, NodeIncidents) and account.starts is not None:
@@ -110,25 +110,25 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
         return evidence
     try:
         conf = parse(ring_files.read_conf(other_corosync_conf() or ring_files.CONF))
-        votes = of_corosync(conf, status.node_ids)
+        votes = corosync_votes(conf, status.node_ids)
     except (OSError, BadConf):
         return evidence
     arbiter = conf.get("quorum.device.net.host", "of Corosync") if votes.device else ""
     evidence = replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
     try:
-        counted = library.within(_counted)
+        counted = library.call_with_timeout(_query_votes)
     except library.CorosyncError:  # Corosync accepts only root and the users that its configuration allows.
         return evidence
     is_silent = bool(votes.device) and library.VoteFlag.QDEVICE_CAST_VOTE not in counted.flags
     return replace(evidence, votes=replace(votes, expected=counted.expected), is_arbiter_silent=is_silent)
 
 
-def _counted() -> library.Votes:
+def _query_votes() -> library.Votes:
     with library.Votequorum() as votequorum:
         return votequorum.votes()
 
 
-def in_status(document: Document) -> Iterator[Timed]:
+def operations_in_status(document: Document) -> Iterator[Timed]:
     """Yield the timing of the successful operations in the CIB's status section."""
     status = document.section("status")
     wanted = " or ".join(f"@operation='{task}'" for task in TASKS)

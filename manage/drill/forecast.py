@@ -22,22 +22,28 @@ from crmd.recorded.fencing_link import devices_of
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.drill import advice
 from manage.drill.durations import Durations
-from manage.drill.evidence import Evidence, in_status
-from manage.drill.rehearsal import RISING, Deed, Ending, Rehearsal, side_by_side
+from manage.drill.evidence import Evidence, operations_in_status
+from manage.drill.rehearsal import (
+    ACTIVATING,
+    FailoverSimulation,
+    SimulatedOperation,
+    SimulationResult,
+    merge_partitions,
+)
 from manage.drill.votes import TWO_NODES, Votes
 from manage.ground.failure import Failure
 from manage.ground.remedy import Remedy, advise
 from manage.replication.instances import running_instances
 from manage.replication.replicas import Sync, judge_replicas
-from manage.simulation.explanation import because, ways_out
+from manage.simulation.explanation import describe_causes, remedies_for
 from manage.status.finding import RISK, WELL, WRONG
-from pengine.collector import paused_collector
+from pengine.collector import paused_gc
 from pengine.explain.resource import NothingToExplain, explain
 from pengine.explain.service_values import ServicePart
 from pengine.explain.values import PartView, Reason
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.unpack import unpack
-from stonith.coverage import out_of_reach
+from stonith.coverage import nodes_without_fencing
 
 PAIRS_UP_TO = 8
 """The largest cluster for which pairs of nodes are simulated by default. 32 nodes have 496 pairs."""
@@ -144,9 +150,9 @@ class Forecaster:
         self._document, self._evidence, self._now = document, evidence, now
         options = cluster_options(document)
         try:
-            with paused_collector():
-                state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
-                self.rehearsal = Rehearsal(state, now, options.node_action_limit)
+            with paused_gc():
+                state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
+                self.rehearsal = FailoverSimulation(state, now, options.node_action_limit)
         except CibError as error:
             raise Failure(error.rc, error.text, error.details) from None
         self._cluster = cluster = self.rehearsal.cluster
@@ -160,7 +166,7 @@ class Forecaster:
         self.nodes = [node.name for node in cluster.nodes if node.online and not node.is_guest]
         """The online cluster and remote nodes, whose failure is simulated."""
         self.guests = [node.name for node in cluster.nodes if node.online and node.is_guest]
-        """Guest and bundle nodes. They have no row, but `of_nodes` accepts them."""
+        """Guest and bundle nodes. They have no row, but `predict_node_loss` accepts them."""
         self.replicas = judge_replicas(list(running_instances(cluster)), evidence.readings)
         self._replica_on = {(each.instance.resource, each.instance.node): each for each in self.replicas}
         self._members = [name for name in self.nodes if name in self._voters]
@@ -169,30 +175,30 @@ class Forecaster:
         self._part_of = {name: part.name for each in self._served for part in each.parts for name in part.containers}
         self._fences = cluster.options.fencing_enabled
         self._fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
-        self._durations = Durations(in_status(document), evidence, self._fencing)
+        self._durations = Durations(operations_in_status(document), evidence, self._fencing)
         self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:
         """Predict all failure scenarios. If `pairs` is None, include pairs of nodes only for a small cluster."""
-        left_out = list(self._left_out())
-        losses = [self.of_nodes(name) for name in self.nodes]
+        left_out = list(self._limitations())
+        losses = [self.predict_node_loss(name) for name in self.nodes]
         if pairs or (pairs is None and len(self.nodes) <= PAIRS_UP_TO):
             both = combinations(self.nodes, 2)
-            losses += [self.of_nodes(*each) for each in both if not set(each).issuperset(self._members)]
+            losses += [self.predict_node_loss(*each) for each in both if not set(each).issuperset(self._members)]
         elif len(self.nodes) > TWO_NODES:
             left_out.append(
                 "simultaneous failures of two nodes were not simulated. To include them, run 'crm cluster "
                 "drill --pairs'"
             )
-        losses += [*self._of_links(), *self._of_devices(), *self._of_arbiter()]
+        losses += [*self._link_failures(), *self._device_failures(), *self._arbiter_failure()]
         since = min((each.since for each in self._evidence.starts if each.since), default=0)
         return Forecast(str(self._document.version), self._now, tuple(sorted(losses, key=_rank)), since, (*left_out,))
 
-    def _left_out(self) -> Iterator[str]:
+    def _limitations(self) -> Iterator[str]:
         if not self.nodes:
             yield "no node failures were simulated, because no node is online in this CIB"
         if unserved := [each.name for each in self.rehearsal.services if not each.is_served and each.state != "off"]:
-            yield f"services that were omitted because they are down or not monitored: {some(unserved)}"
+            yield f"services that were omitted because they are down or not monitored: {abbreviated_list(unserved)}"
         if self._evidence.messaging is None:
             yield "links, the arbiter and fencing test results are available only from a running cluster"
         elif self._evidence.messaging.engine == "corosync" and self._evidence.votes is None:
@@ -205,18 +211,20 @@ class Forecaster:
 
     # nodes
 
-    def of_nodes(self, *lost: str) -> Loss:
+    def predict_node_loss(self, *lost: str) -> Loss:
         """Predict the outcome if the given nodes lose power at the same time and stay off."""
         left = [name for name in self._members if name not in lost]
         if not left:
             fates = tuple(Fate(each.name, each.nodes, (), 0, why="no cluster node remains") for each in self._served)
             loss = Loss("pair" if lost[1:] else "node", lost, WRONG if fates else WELL, fates)
-            return _advised(loss, [self._more_nodes(len(self._members))] if fates else [])
-        with paused_collector():
-            return self._judged(lost, self._rehearse(lost, quorate=self._has_quorum(left)))
+            return _advised(loss, [self._quorum_advice(len(self._members))] if fates else [])
+        with paused_gc():
+            return self._assess(lost, self._rehearse(lost, quorate=self._has_quorum(left)))
 
-    def _rehearse(self, lost: Collection[str], *, quorate: bool) -> Ending:
-        return self.rehearsal.lose(lost, self._durations.of, quorate=quorate, unfenceable=self._unfenceable(lost))
+    def _rehearse(self, lost: Collection[str], *, quorate: bool) -> SimulationResult:
+        return self.rehearsal.simulate_loss(
+            lost, self._durations.estimate, quorate=quorate, unfenceable=self._unfenceable(lost)
+        )
 
     def keeps_quorum(self, *lost: str) -> bool:
         """Return whether the remaining members have quorum without the given nodes."""
@@ -225,14 +233,16 @@ class Forecaster:
     def _has_quorum(self, left: Collection[str]) -> bool:
         if len(left) == len(self._members) or not self._cluster.quorate:
             return self._cluster.quorate
-        return self._votes.suffice(left, self._members, self._voters)
+        return self._votes.has_quorum(left, self._members, self._voters)
 
-    def _more_nodes(self, lost: int) -> Remedy:
+    def _quorum_advice(self, lost: int) -> Remedy:
         """Return advice that would let the cluster keep quorum after `lost` members fail."""
         if away := [name for name in self._voters if name not in self._members]:
-            return advise(f"Bring {some(away)} back into the cluster", "crm cluster start", on=", ".join(away))
+            return advise(
+                f"Bring {abbreviated_list(away)} back into the cluster", "crm cluster start", on=", ".join(away)
+            )
         if self._evidence.is_arbiter_silent and self._evidence.votes is not None:
-            return self._mend_arbiter()
+            return self._arbiter_advice()
         if len(self._voters) == 1:
             return advice.add_nodes(TWO_NODES)
         if len(self._voters) == 2 * lost and self._evidence.votes is not None:
@@ -241,14 +251,14 @@ class Forecaster:
             return advice.EQUAL_VOTES
         return advice.add_nodes(2 * lost + 1)
 
-    def _mend_arbiter(self) -> Remedy:
+    def _arbiter_advice(self) -> Remedy:
         return advise(f"Check that the arbiter {self._evidence.arbiter} is running and reachable")
 
-    def _judged(self, lost: tuple[str, ...], ending: Ending) -> Loss:
-        fates, going_on = self._fates(lost, ending)
+    def _assess(self, lost: tuple[str, ...], ending: SimulationResult) -> Loss:
+        fates, going_on = self._service_outcomes(lost, ending)
         unfenced = [name for name in lost if name in self._unfenceable(lost)]
-        device, device_at = ("none", 0) if unfenced else self._answers(ending.fenced, lost)
-        troubles = list(self._standstills(lost, unfenced, ending))
+        device, device_at = ("none", 0) if unfenced else self._fence_test_result(ending.fenced, lost)
+        troubles = list(self._recovery_blockers(lost, unfenced, ending))
         ways: list[Remedy] = []
         if not troubles:
             fates = list(self._explained(fates, ending, ways))
@@ -266,28 +276,32 @@ class Forecaster:
         )  # fmt: skip
         return _advised(loss, ways)
 
-    def _standstills(self, lost: Collection[str], unfenced: list[str], ending: Ending) -> Iterator[Trouble]:
+    def _recovery_blockers(
+        self, lost: Collection[str], unfenced: list[str], ending: SimulationResult
+    ) -> Iterator[Trouble]:
         """Yield the problems that block all recovery: nodes that cannot be fenced, and loss of quorum."""
         if unfenced:
             yield (
-                f"no device can fence {some(unfenced)}, so failover waits until an administrator "
+                f"no device can fence {abbreviated_list(unfenced)}, so failover waits until an administrator "
                 "confirms the fencing manually",
-                advice.add_device(some(unfenced)),
+                advice.add_device(abbreviated_list(unfenced)),
             )
         if not ending.quorate and self._cluster.quorum_policy != "ignore":
-            yield "the remaining nodes would have no quorum", self._more_nodes(len(set(lost) & set(self._members)))
+            yield "the remaining nodes would have no quorum", self._quorum_advice(len(set(lost) & set(self._members)))
 
-    def _dangers(self, lost: Collection[str], ending: Ending, fates: list[Fate], device: str) -> Iterator[Trouble]:
+    def _dangers(
+        self, lost: Collection[str], ending: SimulationResult, fates: list[Fate], device: str
+    ) -> Iterator[Trouble]:
         """Yield the risks of the scheduler's recovery plan, such as overload or promotion of an outdated replica."""
         if others := [name for name in ending.fenced if name not in lost]:
-            mend = advise(f"Allow the resources that {some(others)} depends on to run on another node")
+            mend = advise(f"Allow the resources that {abbreviated_list(others)} depends on to run on another node")
             if not ending.quorate:
                 mend = advice.STOP_WITHOUT_QUORUM
-            yield f"{some(others)} would also be fenced", mend
+            yield f"{abbreviated_list(others)} would also be fenced", mend
         yield from self._overloaded(ending)
         if device == "failed":
             yield (
-                f"no fencing device for {some(ending.fenced)} passed its last test, and failover cannot "
+                f"no fencing device for {abbreviated_list(ending.fenced)} passed its last test, and failover cannot "
                 "proceed without fencing",
                 advice.REPAIR_DEVICE,
             )
@@ -305,11 +319,11 @@ class Forecaster:
                     ),
                 )
 
-    def _fates(self, lost: Collection[str], ending: Ending) -> tuple[list[Fate], list[Fate]]:
+    def _service_outcomes(self, lost: Collection[str], ending: SimulationResult) -> tuple[list[Fate], list[Fate]]:
         """Return the outcomes of the interrupted services, and of the clones that stay available with changed
         instances.
         """
-        deeds: dict[str, list[Deed]] = {}
+        deeds: dict[str, list[SimulatedOperation]] = {}
         for deed in ending.deeds:
             deeds.setdefault(self._part_of.get(deed.resource, deed.resource), []).append(deed)
         unnoticed_ms = max((self._delay_ms(name, lost) for name in lost), default=0)
@@ -319,7 +333,7 @@ class Forecaster:
         for service in self._served:
             if not any(part.name in deeds or not away.isdisjoint(part.nodes) for part in service.parts):
                 continue
-            places = [ending.places.of_part(part) for part in service.parts]
+            places = [ending.places.nodes_of_part(part) for part in service.parts]
             if not all(places):
                 fates.append(Fate(service.name, service.nodes, (), 0))
                 continue
@@ -330,12 +344,14 @@ class Forecaster:
                 continue
             after = tuple(sorted(nodes, key=node_name_key))
             containers = {name: self._containers[name] for name in after if name in self._containers}
-            hosts = {name: min(ending.places.of(each, promoted=False), default="") for name, each in containers.items()}
+            hosts = {
+                name: min(ending.places.nodes_of(each, promoted=False), default="") for name, each in containers.items()
+            }
             # A bundle node keeps its name on any host, but its container may never have run on the new host.
             risen = (*(containers.values() if hit else ()), *(part.name for part in hit))
-            rising = (deed for name in risen for deed in deeds.get(name, ()) if deed.task in RISING)
+            rising = (deed for name in risen for deed in deeds.get(name, ()) if deed.task in ACTIVATING)
             arrivals = tuple(dict.fromkeys(self._arrival(deed, ending) for deed in rising))
-            away_ms = _away_ms(hit, ending, deeds, unnoticed_ms)
+            away_ms = _downtime_ms(hit, ending, deeds, unnoticed_ms)
             stays = tuple(name for name in after if all(name in each for each in untouched))
             fate = Fate(service.name, service.nodes, after, away_ms, arrivals, hosts=hosts, kept=stays)
             (fates if hit else going_on).append(fate)
@@ -346,15 +362,15 @@ class Forecaster:
         node = self._cluster.node_by_name[name.lower()]
         if name in self._containers:
             return 0  # the host's executor sees a container exit
-        delay_ms = self._durations.until_acting(remote=node.is_remote_kind, fences=self._fences or node.is_guest)
+        delay_ms = self._durations.recovery_delay(remote=node.is_remote_kind, fences=self._fences or node.is_guest)
         if node.connection is None or name not in self._unreached:
             return delay_ms
         # Recovery waits while each member tries to connect to a remote node that cannot be fenced.
         if any(owner.name in lost for owner in node.connection.found.running_on):
-            delay_ms = self._durations.until_acting(remote=False, fences=True)
+            delay_ms = self._durations.recovery_delay(remote=False, fences=True)
         return delay_ms + self._durations.connection_attempts(sum(each not in lost for each in self._members))
 
-    def _arrival(self, deed: Deed, ending: Ending) -> Arrival:
+    def _arrival(self, deed: SimulatedOperation, ending: SimulationResult) -> Arrival:
         task = "promote" if deed.task == "promote" else "start"
         last = self._durations.last(deed.resource, deed.node, task)
         found = Arrival(deed.resource, deed.node, task, *((last.at, last.took_ms) if last is not None else (0, 0)))
@@ -363,7 +379,7 @@ class Forecaster:
         sync, detail = self._sync_of(deed.resource, deed.node, ending)
         return replace(found, replica=detail, is_in_step=sync.has_all_data, sync=sync)
 
-    def _sync_of(self, resource: str, node: str, ending: Ending) -> tuple[Sync, str]:
+    def _sync_of(self, resource: str, node: str, ending: SimulationResult) -> tuple[Sync, str]:
         """Return an instance's state and evidence. A bundle replica that moves keeps its name but not its data."""
         replica = self._replica_on.get((resource, node))
         is_new = any((each.task, each.resource, each.node) == ("start", resource, node) for each in ending.deeds)
@@ -371,11 +387,11 @@ class Forecaster:
             return Sync.UNKNOWN, "the instance would be newly started, and its storage may be empty or outdated"
         return replica.sync, replica.detail
 
-    def _explained(self, fates: list[Fate], ending: Ending, mends: list[Remedy]) -> Iterator[Fate]:
+    def _explained(self, fates: list[Fate], ending: SimulationResult, mends: list[Remedy]) -> Iterator[Fate]:
         wanted = [each.service for each in fates if not each.after][:EXPLAINED_MAX]
         parts = {each.name: each.parts for each in self._served if each.name in wanted}
         for fate in fates:
-            missing = (p for p in parts.get(fate.service, ()) if not ending.places.of_part(p))
+            missing = (p for p in parts.get(fate.service, ()) if not ending.places.nodes_of_part(p))
             part = next(missing, None)
             why, ways = (self._why_unpromoted(part, ending) or _why_down(part, ending)) if part else ("", [])
             if part is not None and not ways:
@@ -383,30 +399,30 @@ class Forecaster:
             mends += ways
             yield replace(fate, why=why)
 
-    def _why_unpromoted(self, part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]] | None:
+    def _why_unpromoted(self, part: ServicePart, ending: SimulationResult) -> tuple[str, list[Remedy]] | None:
         """Return the reason and advice if no surviving instance can be promoted.
 
         The scheduler creates no actions for these instances, so its output does not explain this case.
         """
-        left = sorted(ending.places.of(part.name, promoted=False))
+        left = sorted(ending.places.nodes_of(part.name, promoted=False))
         if not (part.promoted and left):
             return None
         running = [self._replica_on[part.name, name] for name in left if (part.name, name) in self._replica_on]
         if any((each.instance.promotion_score or 0) > 0 for each in running if each.instance.node not in ending.gone):
             return None
-        said = some(f"{name}: {self._sync_of(part.name, name, ending)[1]}" for name in left)
+        said = abbreviated_list(f"{name}: {self._sync_of(part.name, name, ending)[1]}" for name in left)
         return f"no remaining instance has a positive promotion score ({said})", [
-            advice.catch_up(part.name, some(left))
+            advice.catch_up(part.name, abbreviated_list(left))
         ]
 
-    def _overloaded(self, ending: Ending) -> Iterator[Trouble]:
+    def _overloaded(self, ending: SimulationResult) -> Iterator[Trouble]:
         """Yield the nodes whose capacity would be exceeded because the placement strategy ignores utilization."""
         if self._cluster.options.placement_strategy != "default":
             return
-        targets = {deed.node for deed in ending.deeds if deed.task in RISING}
+        targets = {deed.node for deed in ending.deeds if deed.task in ACTIVATING}
         used: dict[str, Counter[str]] = {}
         for name, primitive in self._primitives.items():
-            for node in ending.places.of(name, promoted=False) & targets if primitive.utilization else ():
+            for node in ending.places.nodes_of(name, promoted=False) & targets if primitive.utilization else ():
                 used.setdefault(node, Counter()).update(primitive.utilization)
         for node, needs in sorted(used.items()):
             has = self._cluster.node_by_name[node.lower()].utilization
@@ -416,7 +432,7 @@ class Forecaster:
                     advice.add_capacity(node, kind),
                 )
 
-    def _answers(self, fenced: Collection[str], lost: Collection[str]) -> tuple[str, int]:
+    def _fence_test_result(self, fenced: Collection[str], lost: Collection[str]) -> tuple[str, int]:
         """Return the result and time of the surviving nodes' last test of the devices that fence `fenced`."""
         targets = [name for name in fenced if devices_for(self._fencing, name)]
         if not targets:
@@ -425,8 +441,8 @@ class Forecaster:
         if not checks:
             return "not asked", 0
         answers = {each.node: each.answers for each in checks}
-        failed = out_of_reach(targets, self._fencing.levels, answers)
-        if failed and not out_of_reach(targets, self._fencing.levels, answers, self._fencing.devices):
+        failed = nodes_without_fencing(targets, self._fencing.levels, answers)
+        if failed and not nodes_without_fencing(targets, self._fencing.levels, answers, self._fencing.devices):
             return "not asked", 0  # a device was added or changed after the last test
         return "failed" if failed else "answered", max(each.checked_at for each in checks)
 
@@ -444,7 +460,7 @@ class Forecaster:
         left = tuple(each for each in self._fencing.devices if each.id not in devices)
         return unreached_nodes(replace(self._fencing, devices=left), self._voters, self.nodes)
 
-    def _of_devices(self) -> Iterator[Loss]:
+    def _device_failures(self) -> Iterator[Loss]:
         failed = {one.device for each in self._evidence.checks for one in each.answers if not one.ok}
         for device in self._fencing.devices if self._fences else ():
             before = self._unreached_without(failed - {device.id}) if failed else self._unreached
@@ -454,12 +470,14 @@ class Forecaster:
             said = "not asked" if not checks else "answered" if is_good else "failed"
             troubles = [] if is_good else [("the device failed its last test", advice.REPAIR_DEVICE)]
             if bare:
-                remark = f"no other device can fence {some(bare)}, so services could not fail over from there"
+                remark = (
+                    f"no other device can fence {abbreviated_list(bare)}, so services could not fail over from there"
+                )
                 troubles.append((remark, advice.SECOND_DEVICE))
             at = max((each.checked_at for each in checks), default=0)
-            yield _troubled(Loss("device", (device.id,), WELL, device=said, device_at=at), RISK, troubles)
+            yield _with_problems(Loss("device", (device.id,), WELL, device=said, device_at=at), RISK, troubles)
 
-    def _of_links(self) -> Iterator[Loss]:
+    def _link_failures(self) -> Iterator[Loss]:
         """Predict the failure of each link, as seen from the local node. Links on the same interface fail together."""
         status = self._evidence.messaging
         heard: dict[str, set[str]] = {}
@@ -474,7 +492,10 @@ class Forecaster:
             cut = [peer for peer in peers if peer in heard[name] and not any(peer in heard[each] for each in others)]
             mend = advice.SECOND_LINK
             if others:
-                mend = advise(f"Find out why {some(cut)} cannot be reached on {some(others)}", "crm cluster check")
+                mend = advise(
+                    f"Find out why {abbreviated_list(cut)} cannot be reached on {abbreviated_list(others)}",
+                    "crm cluster check",
+                )
             found = self._split(cut, mend) if cut else Loss("link", (), WELL)
             yield replace(found, kind="link", names=(name,))
 
@@ -485,24 +506,24 @@ class Forecaster:
         if sum(self._has_quorum(side) for side in (near, *([name] for name in cut))) > 1:
             return self._race(mend)
         if self._has_quorum(near):
-            found, remark = self.of_nodes(*cut), f"{some(cut)} cannot be reached on any other link"
+            found, remark = self.predict_node_loss(*cut), f"{abbreviated_list(cut)} cannot be reached on any other link"
         elif winner := next((name for name in cut if self._has_quorum([name])), None):
-            found = self.of_nodes(*(name for name in self._members if name != winner))
+            found = self.predict_node_loss(*(name for name in self._members if name != winner))
             remark = f"the cluster would be partitioned, and {winner} would keep quorum"
         else:
             found = self._without_quorum([near, *([name] for name in cut)])
             remark = f"no partition would have quorum (no-quorum-policy={policy})"
             if policy == "ignore" and self._fences:
-                return _troubled(found, WRONG, [(f"{remark}, and the nodes would fence each other", mend)])
+                return _with_problems(found, WRONG, [(f"{remark}, and the nodes would fence each other", mend)])
             if policy != "ignore":
-                return _troubled(found, RISK, [(remark, mend)])
+                return _with_problems(found, RISK, [(remark, mend)])
         if not self._fences and policy in ("ignore", "freeze"):
             twice = (
                 f"without fencing, and with no-quorum-policy={policy}, services would run in both partitions "
                 "(split brain)"
             )
-            return _troubled(found, WRONG, [(remark, mend), (twice, advice.SET_UP_FENCING)])
-        return _troubled(found, RISK, [(remark, mend)])
+            return _with_problems(found, WRONG, [(remark, mend), (twice, advice.SET_UP_FENCING)])
+        return _with_problems(found, RISK, [(remark, mend)])
 
     def _without_quorum(self, sides: list[list[str]]) -> Loss:
         """Predict a network partition in which no side has quorum, by simulating each side separately.
@@ -513,9 +534,11 @@ class Forecaster:
         # Each side needs a full scheduler run, which is too slow in a large cluster.
         if policy == "ignore" or (sides[1:] and len(self._members) > PAIRS_UP_TO):
             return Loss("link", (), WELL if policy in ("ignore", "freeze") else WRONG)
-        with paused_collector():
+        with paused_gc():
             lost = ([name for name in self._members if name not in side] for side in sides)
-            fates, _ = self._fates((), side_by_side([self._rehearse(each, quorate=False) for each in lost]))
+            fates, _ = self._service_outcomes(
+                (), merge_partitions([self._rehearse(each, quorate=False) for each in lost])
+            )
         return Loss("link", (), WRONG if any(not each.after for each in fates) else WELL, tuple(fates))
 
     def _race(self, mend: Remedy) -> Loss:
@@ -526,27 +549,27 @@ class Forecaster:
         loss, lose = Loss("link", (), WELL), "the cluster would be partitioned, and"
         if self._fences and all(name in self._unreached for name in self._members):
             remark = f"{lose} neither node could fence the other, so recovery would need an administrator"
-            return _troubled(loss, RISK, [(remark, mend), (remark, advice.SET_UP_FENCING)])
+            return _with_problems(loss, RISK, [(remark, mend), (remark, advice.SET_UP_FENCING)])
         if self._arbiter and (self._fences or self._cluster.quorum_policy not in ("ignore", "freeze")):
             remark = (
                 f"{lose} the arbiter would choose one node. Neither continues if the arbiter also depends on this link"
             )
-            return _troubled(loss, RISK, [(remark, mend)])
+            return _with_problems(loss, RISK, [(remark, mend)])
         if self._fences:
-            return _troubled(loss, RISK, [(f"{lose} one node would fence the other", mend)])
+            return _with_problems(loss, RISK, [(f"{lose} one node would fence the other", mend)])
         remark = f"{lose} without fencing both nodes could start all resources (split brain)"
         way = advice.STOP_WITHOUT_QUORUM if self._arbiter else advice.WORKING_ARBITER
-        return _troubled(loss, WRONG, [(remark, mend), (remark, advice.SET_UP_FENCING), (remark, way)])
+        return _with_problems(loss, WRONG, [(remark, mend), (remark, advice.SET_UP_FENCING), (remark, way)])
 
-    def _of_arbiter(self) -> Iterator[Loss]:
+    def _arbiter_failure(self) -> Iterator[Loss]:
         if not self._evidence.arbiter or (self._evidence.votes is None and len(self._voters) != TWO_NODES):
             return
         loss = Loss("arbiter", (self._evidence.arbiter,), WELL)
         if self._evidence.is_arbiter_silent:
-            yield _troubled(
+            yield _with_problems(
                 loss,
                 RISK,
-                [("the arbiter is not responding, so all predictions assume that it is down", self._mend_arbiter())],
+                [("the arbiter is not responding, so all predictions assume that it is down", self._arbiter_advice())],
             )
         elif self._votes.device:
             yield self._without_device(loss)
@@ -554,20 +577,22 @@ class Forecaster:
             yield loss
         else:
             remark = "while the arbiter is down, a network partition makes both nodes start all resources (split brain)"
-            yield _troubled(loss, RISK, [(remark, advice.SET_UP_FENCING)])
+            yield _with_problems(loss, RISK, [(remark, advice.SET_UP_FENCING)])
 
     def _without_device(self, loss: Loss) -> Loss:
         votes = self._votes.without_device(self._voters)
-        if not votes.suffice(self._members, self._members, self._voters):
+        if not votes.has_quorum(self._members, self._members, self._voters):
             loss = replace(self._without_quorum([self._members]), kind=loss.kind, names=loss.names)
-            return _troubled(
-                loss, RISK, [("the cluster would lose quorum without the quorum device", self._more_nodes(0))]
+            return _with_problems(
+                loss, RISK, [("the cluster would lose quorum without the quorum device", self._quorum_advice(0))]
             )
         rests = ([name for name in self._members if name != lost] for lost in self._members)
-        if all(votes.suffice(left, self._members, self._voters) for left in rests):
+        if all(votes.has_quorum(left, self._members, self._voters) for left in rests):
             return loss
         mend = advice.WATCH_QUORUM_DEVICE
-        return _troubled(loss, RISK, [("while the quorum device is down, a node failure causes loss of quorum", mend)])
+        return _with_problems(
+            loss, RISK, [("while the quorum device is down, a node failure causes loss of quorum", mend)]
+        )
 
 
 def promotion_risk(fate: Fate, promotion: Arrival) -> Trouble:
@@ -587,7 +612,7 @@ def _advised(loss: Loss, remedies: Iterable[Remedy]) -> Loss:
     return replace(loss, remedies=every, mends=tuple(each.text for each in every))
 
 
-def _troubled(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
+def _with_problems(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
     """Return the scenario with `troubles` prepended and, if there are any, its severity raised to at least `level`."""
     if not troubles:
         return loss
@@ -599,7 +624,9 @@ def _troubled(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
     )
 
 
-def _away_ms(hit: list[ServicePart], ending: Ending, deeds: dict[str, list[Deed]], unnoticed_ms: int) -> int:
+def _downtime_ms(
+    hit: list[ServicePart], ending: SimulationResult, deeds: dict[str, list[SimulatedOperation]], unnoticed_ms: int
+) -> int:
     """Return the downtime, from when the first affected part of a service stops until the last one has recovered."""
     went, back = [], 0
     for part in hit:
@@ -612,19 +639,19 @@ def _away_ms(hit: list[ServicePart], ending: Ending, deeds: dict[str, list[Deed]
             went.append(min((deed.began for deed in done if deed.task in ("stop", "demote")), default=0))
         tasks = ("promote",) if part.promoted else ("start", "migrate_from")
         ups = {deed.node: deed.ended for deed in done if deed.task in tasks}
-        there = ending.places.of_part(part)
+        there = ending.places.nodes_of_part(part)
         back = max(back, min((at for node, at in ups.items() if node in there), default=0))
     return max(0, back - min(went, default=back))
 
 
-def _untouched(part: ServicePart, ending: Ending, deeds: Iterable[Deed]) -> set[str]:
+def _untouched(part: ServicePart, ending: SimulationResult, deeds: Iterable[SimulatedOperation]) -> set[str]:
     """Return the nodes that serve a part without interruption."""
     ends = ("stop", "migrate_to", "demote") if part.promoted else ("stop", "migrate_to")
     left = {deed.node for deed in deeds if deed.task in ends}
     return set(part.nodes).difference(left, ending.gone, ending.fenced)
 
 
-def _why_down(part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]]:
+def _why_down(part: ServicePart, ending: SimulationResult) -> tuple[str, list[Remedy]]:
     """Return why a part of a service stays down, and the advice. Omit reasons that only concern the failed nodes."""
     for cluster in reversed(ending.decisions):
         try:
@@ -634,7 +661,7 @@ def _why_down(part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]]:
         for view in sorted(views, key=lambda each: not each.target):  # Unplaced instances are the least informative.
             if causes := [each for each in _causes(view, promoted=part.promoted) if each.node not in ending.gone]:
                 view = replace(view, causes=causes)
-                return because(view), ways_out(view)
+                return describe_causes(view), remedies_for(view)
     return "", []
 
 
@@ -651,7 +678,7 @@ def _rank(loss: Loss) -> tuple[bool, bool, int, int, bool, int]:
     return loss.level == WELL, loss.kind == "pair", level, -len(loss.down), loss.kind != "node", -longest
 
 
-def some(names: Iterable[str], most: int = 3) -> str:
+def abbreviated_list(names: Iterable[str], most: int = 3) -> str:
     """Join up to `most` names and count the rest, as in `a, b, c and 7 more`."""
     every = list(names)
     return ", ".join(every[:most]) + (f" and {len(every) - most} more" if len(every) > most else "")

@@ -23,7 +23,7 @@ SEEDS = 1_000_000
 """The exclusive upper bound for the randomly chosen first seed."""
 
 
-class Found(Struct):
+class FindingGroup(Struct):
     """A group of findings with the same kind and cause."""
 
     finding: Finding
@@ -46,10 +46,10 @@ class Tally(Struct):
     faults: Counter[str] = msgspec.field(default_factory=Counter)
     absent: dict[str, str] = {}
     """For each service that failed to start in every seed, the reason."""
-    found: list[Found] = []
+    found: list[FindingGroup] = []
     """The groups of findings, worst first."""
 
-    def take(self, answer: Model | Played) -> None:
+    def add(self, answer: Model | Played) -> None:
         """Add one message from the simulator to the results."""
         if isinstance(answer, Model):
             self.played, self.left_out = answer.played, answer.left_out
@@ -60,7 +60,7 @@ class Tally(Struct):
         self.faults.update(answer.faults)
         known = {(each.finding.kind, each.finding.cause): each for each in self.found}
         for finding in answer.findings:
-            alike = known.setdefault((finding.kind, finding.cause), Found(finding, answer.seed, 0, []))
+            alike = known.setdefault((finding.kind, finding.cause), FindingGroup(finding, answer.seed, 0, []))
             if _length(finding) < _length(alike.finding):
                 alike.finding, alike.seed = finding, answer.seed
             if finding.subject not in alike.subjects:
@@ -81,7 +81,7 @@ def fencing_times(evidence: Evidence) -> dict[str, int]:
     return {each.target: (each.when - each.asked) * 1000 for each in done if 0 < each.asked <= each.when}
 
 
-def play(request: Request) -> Generator[Model | Played, None, None]:
+def run_simulator(request: Request) -> Generator[Model | Played, None, None]:
     """Start the simulator and yield its messages. Closing the generator kills the process. Raises Failure."""
     command, environment = module_command(PROGRAM)
     decoder = msgspec.json.Decoder(Answer)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from manage.drill.forecast import some
-from manage.drill.random_drill import Found, Tally
+from manage.drill.forecast import abbreviated_list
+from manage.drill.random_drill import FindingGroup, Tally
 from manage.drill.random_messages import Event, Played
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 
 CHAIN_MAX = 24
 _BEGINNING = 8
@@ -29,7 +29,7 @@ def report(tally: Tally, seed: Played | None = None) -> Iterator[str]:
     yield from (f"simulated with: {each}" for each in tally.played)
     yield from (f"not simulated: {each}" for each in tally.left_out)
     for why in dict.fromkeys(tally.absent.values()):
-        names = some((name for name, each in tally.absent.items() if each == why), 8)
+        names = abbreviated_list((name for name, each in tally.absent.items() if each == why), 8)
         yield f"not simulated: {names} (down before the first fault): {why}"
 
 
@@ -41,7 +41,7 @@ def progress(tally: Tally) -> str:
     last = tally.first_seed + tally.seeds - 1
     seeds = f"seeds {tally.first_seed} to {last}" if tally.seeds > 1 else f"seed {last}" if tally.seeds else "no seed"
     faults = f"{tally.faults.total()} fault{'s' * (tally.faults.total() != 1)}"
-    return f"{found} in {in_words(tally.lasted_ms // 1000)} of simulated time: {faults}, {seeds}"
+    return f"{found} in {human_duration(tally.lasted_ms // 1000)} of simulated time: {faults}, {seeds}"
 
 
 def chain(events: Sequence[Event]) -> Iterator[str]:
@@ -49,12 +49,12 @@ def chain(events: Sequence[Event]) -> Iterator[str]:
     return (f"{each.at_ms / 1000:9.1f} s {'*' if each.is_fault else ' '} {each.text}" for each in events)
 
 
-def _finding(number: int, found: Found, seeds: int) -> Iterator[str]:
+def _finding(number: int, found: FindingGroup, seeds: int) -> Iterator[str]:
     """Yield the lines for one finding. `seeds` is the total number of seeds, or 0 to omit the list of events."""
     finding = found.finding
     yield f"{number}. {finding.text}"
     if others := [name for name in found.subjects if name != finding.subject]:
-        yield f"    also affected: {some(others, 8)}"
+        yield f"    also affected: {abbreviated_list(others, 8)}"
     yield from (f"    advice: {each}" for each in finding.mends)
     if not seeds:
         return

@@ -24,13 +24,13 @@ from pengine.scheduler import schedule
 from pengine.simulation.carry_out import DOWN, result_entries, simulate
 from pengine.simulation.events import Change, HistoryWritten, NodeDown
 from pengine.status.cluster import read_cluster
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.vocabulary import PRIMITIVE, PROMOTED
 
 ROUNDS_MAX = 10
 """The maximum number of scheduler runs per scenario."""
-RISING = ("start", "migrate_from", "promote")
-_FALLING = ("stop", "migrate_to", "demote")
+ACTIVATING = ("start", "migrate_from", "promote")
+_DEACTIVATING = ("stop", "migrate_to", "demote")
 _LOST = {"in_ccm": "0", "crmd": "0", "join": "down"}
 _FAILED = 1
 
@@ -38,7 +38,7 @@ Duration = Callable[[Action], int]
 """A function that returns the duration of an action in milliseconds."""
 
 
-class Deed(Struct, frozen=True):
+class SimulatedOperation(Struct, frozen=True):
     """A simulated operation that changes a primitive's role.
 
     Times are in milliseconds since the failure was detected.
@@ -51,23 +51,23 @@ class Deed(Struct, frozen=True):
     ended: int
 
 
-class Places(Struct):
+class Placement(Struct):
     """The nodes on which each primitive is active or promoted, keyed by its ID without an instance number."""
 
     active: dict[str, frozenset[str]]
     promoted: dict[str, frozenset[str]]
 
-    def of(self, name: str, *, promoted: bool) -> frozenset[str]:
+    def nodes_of(self, name: str, *, promoted: bool) -> frozenset[str]:
         """Return the nodes on which a primitive is promoted or, if `promoted` is false, active."""
         return (self.promoted if promoted else self.active).get(name, frozenset())
 
-    def of_part(self, part: ServicePart) -> frozenset[str]:
+    def nodes_of_part(self, part: ServicePart) -> frozenset[str]:
         """Return the nodes that serve a part of a service."""
-        return frozenset().union(*(self.of(name, promoted=part.promoted) for name in part.primitives))
+        return frozenset().union(*(self.nodes_of(name, promoted=part.promoted) for name in part.primitives))
 
-    def follow(self, deed: Deed) -> None:
+    def apply(self, deed: SimulatedOperation) -> None:
         """Update the placement with the effect of a completed operation."""
-        if deed.task in RISING:
+        if deed.task in ACTIVATING:
             table = self.promoted if deed.task == "promote" else self.active
             table[deed.resource] = table.get(deed.resource, frozenset()) | {deed.node}
             return
@@ -75,18 +75,18 @@ class Places(Struct):
             if deed.resource in table:
                 table[deed.resource] -= {deed.node}
 
-    def without(self, nodes: Collection[str]) -> Places:
+    def without(self, nodes: Collection[str]) -> Placement:
         """Return a copy of the placement without the given nodes."""
         gone = frozenset(nodes)
         active, promoted = ({name: at - gone for name, at in each.items()} for each in (self.active, self.promoted))
-        return Places(active, promoted)
+        return Placement(active, promoted)
 
 
-class Ending(Struct, frozen=True):
+class SimulationResult(Struct, frozen=True):
     """The final state of the cluster after a simulated failure, and the actions that led to it."""
 
-    places: Places
-    deeds: list[Deed]
+    places: Placement
+    deeds: list[SimulatedOperation]
     fenced: list[str]
     gone: frozenset[str]
     """The failed nodes and the guest nodes that they hosted."""
@@ -95,7 +95,7 @@ class Ending(Struct, frozen=True):
     """The result of each scheduler run, in order. Each omits the resources that needed no action."""
 
 
-class Rehearsal:
+class FailoverSimulation:
     """Simulates failures starting from one cluster state, which is never modified."""
 
     def __init__(self, state: ClusterState, now: int, node_action_limit: int = 0) -> None:
@@ -108,16 +108,16 @@ class Rehearsal:
         replicas = (one for each in self.cluster.resources for one in each.replicas)
         self.containers = {one.node.name: one.container.id for one in replicas if one.node}
         """The container of each bundle node."""
-        self._present = SuccessiveDecisions()
+        self._present = IncrementalScheduler()
         self._present.decide(state, now)
 
     def _decided(self) -> tuple[Cluster, Graph]:
         outcome = schedule(self._state, self._now)
         return outcome.cluster, outcome.graph
 
-    def lose(
+    def simulate_loss(
         self, lost: Collection[str], duration: Duration, *, quorate: bool, unfenceable: Collection[str] = ()
-    ) -> Ending:
+    ) -> SimulationResult:
         """Simulate the failure of the `lost` nodes.
 
         `quorate` is whether the survivors have quorum. Actions that depend on fencing an `unfenceable` node never run.
@@ -130,16 +130,16 @@ class Rehearsal:
         def is_in_vain(action: Action) -> bool:
             if action.task == "stonith":
                 return action.node_name in unfenceable
-            return action.task in RISING and action.resource is not None and action.resource.id in dead
+            return action.task in ACTIVATING and action.resource is not None and action.resource.id in dead
 
-        ending = Ending(self.places.without(gone), [], [], gone, quorate, [])
+        ending = SimulationResult(self.places.without(gone), [], [], gone, quorate, [])
         clock = 0
         for number in range(ROUNDS_MAX):
             outcome = engine.decide(state, self._now)
             ending.decisions.append(outcome.cluster)
             timed = list(_timed(outcome.graph, duration, clock, is_in_vain, self._jobs_max))
             for synapse, began, ended in timed:
-                _note(ending, synapse.actions[0], began, ended)
+                _record_action(ending, synapse.actions[0], began, ended)
                 clock = max(clock, ended)
             doable = replace(outcome.graph, synapses=tuple(synapse for synapse, _, _ in timed))
             changes = simulate(outcome.cluster, doable).changes
@@ -152,7 +152,7 @@ class Rehearsal:
             state = self._without_moved_scores(_changed(state, changes), ending)
         return ending
 
-    def _without_moved_scores(self, state: ClusterState, ending: Ending) -> ClusterState:
+    def _without_moved_scores(self, state: ClusterState, ending: SimulationResult) -> ClusterState:
         """Give the lowest promotion score to bundle replicas that have changed hosts.
 
         The cluster discards their scores, and the score that the agent will set is not known.
@@ -160,7 +160,7 @@ class Rehearsal:
         moved = {
             node
             for node, container in self.containers.items()
-            if ending.places.of(container, promoted=False) - self.places.of(container, promoted=False)
+            if ending.places.nodes_of(container, promoted=False) - self.places.nodes_of(container, promoted=False)
         }
         if not moved:
             return state
@@ -219,24 +219,24 @@ class Rehearsal:
         return _changed(replace(state, source=None, node_status=status, attributes=attributes), failures)
 
 
-def side_by_side(endings: Sequence[Ending]) -> Ending:
+def merge_partitions(endings: Sequence[SimulationResult]) -> SimulationResult:
     """Merge the results of simulating each side of a network partition separately."""
 
     def joined(*, promoted: bool) -> dict[str, frozenset[str]]:
         found = {}
         for name in {name for each in endings for name in each.places.active}:
-            known = [(each.places.of(name, promoted=promoted), each.gone) for each in endings]
+            known = [(each.places.nodes_of(name, promoted=promoted), each.gone) for each in endings]
             anywhere = frozenset().union(*(nodes for nodes, _ in known))
             found[name] = anywhere.intersection(*(nodes | gone for nodes, gone in known))
         return found
 
-    places = Places(joined(promoted=False), joined(promoted=True))
+    places = Placement(joined(promoted=False), joined(promoted=True))
     deeds = [deed for each in endings for deed in each.deeds if deed.node not in each.gone]
-    return Ending(places, deeds, [name for each in endings for name in each.fenced], frozenset(), False, [])
+    return SimulationResult(places, deeds, [name for each in endings for name in each.fenced], frozenset(), False, [])
 
 
-def _places(cluster: Cluster) -> Places:
-    places = Places({}, {})
+def _places(cluster: Cluster) -> Placement:
+    places = Placement({}, {})
     for resource in cluster.by_id.values():
         if resource.kind == PRIMITIVE:
             nodes = frozenset(node.name for node in resource.found.running_on if node.online and not node.unclean)
@@ -301,15 +301,15 @@ def is_fencing(action: Action) -> bool:
     return action.task == "stonith" and action.kind != "pseudo_event" and operation != "on"
 
 
-def _note(ending: Ending, action: Action, began: int, ended: int) -> None:
+def _record_action(ending: SimulationResult, action: Action, began: int, ended: int) -> None:
     if is_fencing(action):
         ending.fenced.append(action.node_name or "")
         left = ending.places.without(ending.fenced[-1:])
         ending.places.active, ending.places.promoted = left.active, left.promoted
-    elif action.kind == RSC_OP and action.resource is not None and action.task in (*RISING, *_FALLING):
-        deed = Deed(action.task, base_name(action.resource.id), action.node_name or "", began, ended)
+    elif action.kind == RSC_OP and action.resource is not None and action.task in (*ACTIVATING, *_DEACTIVATING):
+        deed = SimulatedOperation(action.task, base_name(action.resource.id), action.node_name or "", began, ended)
         ending.deeds.append(deed)
-        ending.places.follow(deed)
+        ending.places.apply(deed)
 
 
 def _changed(state: ClusterState, changes: list[Change]) -> ClusterState:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
-from manage.drill.forecast import Arrival, Fate, Forecast, Loss, some
-from manage.ground.durations import in_words
+from manage.drill.forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
+from manage.ground.durations import human_duration
 from manage.replication.replicas import Sync
 from manage.status.finding import WELL
 
@@ -19,7 +19,15 @@ def cells(loss: Loss, now: int) -> tuple[str, ...]:
     """Return the table row for a failure scenario, with the columns of `HEAD`."""
     arrivals = [each for fate in loss.fates for each in fate.arrivals]
     device = loss.device + (f" {_ago(loss.device_at, now)}" if loss.device_at else "")
-    return loss.title, loss.level, then(loss), _away(loss.fates), _started(arrivals, now), _replica(arrivals), device
+    return (
+        loss.title,
+        loss.level,
+        describe_outcome(loss),
+        _format_downtime(loss.fates),
+        _started(arrivals, now),
+        _replica(arrivals),
+        device,
+    )
 
 
 def alarming_columns(loss: Loss) -> list[str]:
@@ -35,14 +43,14 @@ def alarming_columns(loss: Loss) -> list[str]:
 
 def service_cells(fate: Fate, now: int) -> tuple[str, ...]:
     """Return the table row for a service, with the columns of `SERVICES_HEAD`."""
-    nodes = some(fate.before), some(places(fate.after, fate.hosts)) or "nowhere"
-    return fate.service, *nodes, _away([fate]), _started(fate.arrivals, now), _replica(fate.arrivals)
+    nodes = abbreviated_list(fate.before), abbreviated_list(places(fate.after, fate.hosts)) or "nowhere"
+    return fate.service, *nodes, _format_downtime([fate]), _started(fate.arrivals, now), _replica(fate.arrivals)
 
 
-def then(loss: Loss) -> str:
+def describe_outcome(loss: Loss) -> str:
     """Summarise which services move or stay down in a failure scenario."""
     if loss.down:
-        return f"{some(loss.down, 2)} down"
+        return f"{abbreviated_list(loss.down, 2)} down"
     targets: dict[str, list[str]] = {}
     fates = (*loss.fates, *loss.going_on)
     for fate in fates:
@@ -50,13 +58,13 @@ def then(loss: Loss) -> str:
     if len(targets) > 2:
         return f"{len(fates)} services to {len({node for each in fates for node in each.after})} nodes"
     unmoved = "nothing moves" if loss.kind != "link" or loss.level == WELL else "unpredictable"
-    return "; ".join(f"{some(names, 2)} {movement}" for movement, names in targets.items()) or unmoved
+    return "; ".join(f"{abbreviated_list(names, 2)} {movement}" for movement, names in targets.items()) or unmoved
 
 
 def reasons(loss: Loss) -> list[str]:
     """Return the problems and risks of a failure scenario."""
     untried = (f"{each.resource} on {each.node}" for fate in loss.fates for each in fate.arrivals if not each.last_at)
-    never = some(dict.fromkeys(untried))
+    never = abbreviated_list(dict.fromkeys(untried))
     whys = (f"{each.service}: {each.why}" for each in loss.fates if each.why)
     return [*loss.remarks, *whys, *([f"never started or promoted on the failover node: {never}"] if never else [])]
 
@@ -104,8 +112,8 @@ def places(nodes: Sequence[str], hosts: Mapping[str, str]) -> list[str]:
 
 
 def _movement(fate: Fate) -> str:
-    new = some(places([name for name in fate.after if name not in fate.kept], fate.hosts), 2)
-    kept = some(fate.kept, 2)
+    new = abbreviated_list(places([name for name in fate.after if name not in fate.kept], fate.hosts), 2)
+    kept = abbreviated_list(fate.kept, 2)
     return f"only on {kept}" if not new else f"to {new} (still on {kept})" if kept else f"to {new}"
 
 
@@ -114,10 +122,10 @@ def _below(loss: Loss) -> Iterator[str]:
     yield from (f"    advice: {each}" for each in loss.mends)
 
 
-def _away(fates: Sequence[Fate]) -> str:
+def _format_downtime(fates: Sequence[Fate]) -> str:
     if not fates or any(not each.after for each in fates):
         return "indefinite" if fates else ""
-    return f"about {in_words(round(max(each.away_ms for each in fates) / 1000, 1))}"
+    return f"about {human_duration(round(max(each.away_ms for each in fates) / 1000, 1))}"
 
 
 def _started(arrivals: Sequence[Arrival], now: int) -> str:
@@ -125,7 +133,7 @@ def _started(arrivals: Sequence[Arrival], now: int) -> str:
         return ""
     if any(not each.last_at for each in arrivals):
         return "NEVER"
-    took = in_words(round(max(each.took_ms for each in arrivals) / 1000, 1))
+    took = human_duration(round(max(each.took_ms for each in arrivals) / 1000, 1))
     return f"{_ago(min(each.last_at for each in arrivals), now)}, in {took}"
 
 
@@ -137,4 +145,4 @@ def _replica(arrivals: Sequence[Arrival]) -> str:
 
 
 def _ago(at: int, now: int) -> str:
-    return f"{' '.join(in_words(max(0, now - at)).split()[:2])} ago"
+    return f"{' '.join(human_duration(max(0, now - at)).split()[:2])} ago"

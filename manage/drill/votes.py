@@ -40,27 +40,27 @@ class Votes(Struct, frozen=True):
     device_arbitrates: bool = False
     """See `Timeouts.device_arbitrates`."""
 
-    def suffice(self, left: Collection[str], members: Collection[str], voters: Collection[str]) -> bool:
+    def has_quorum(self, left: Collection[str], members: Collection[str], voters: Collection[str]) -> bool:
         """Return whether the `left` nodes have quorum if all other `members` fail at once.
 
         `voters` also includes the offline nodes.
         """
-        has = self.of(left) + self.device
-        expected = self.of(members) if self.shrinks else self.expected or self.of(voters) + self.device
+        has = self.total(left) + self.device
+        expected = self.total(members) if self.shrinks else self.expected or self.total(voters) + self.device
         two_node = self.two_node and (len(voters) == TWO_NODES or self.two_node_at_any_size)
         wins_tie = next((name for name in self.tie_breakers if name in members), None) in left
         return is_quorate(has, expected, two_node=two_node, wins_tie=wins_tie)
 
     def without_device(self, voters: Collection[str]) -> Votes:
         """Return the rules for a failed quorum device, whose votes Corosync still expects."""
-        return replace(self, device=0, expected=self.expected or self.of(voters) + self.device)
+        return replace(self, device=0, expected=self.expected or self.total(voters) + self.device)
 
-    def of(self, nodes: Collection[str]) -> int:
+    def total(self, nodes: Collection[str]) -> int:
         """Return the total votes of the given nodes."""
         return sum(self.weights.get(name, 1) for name in nodes)
 
 
-def of_corosync(conf: Section, node_ids: Sequence[tuple[str, int]]) -> Votes:
+def corosync_votes(conf: Section, node_ids: Sequence[tuple[str, int]]) -> Votes:
     """Return the votes of a corosync.conf, under the node names of the running cluster. Raises BadConf."""
     names = {number: name for name, number in node_ids}
     quorum = read_quorum(conf)

@@ -21,7 +21,7 @@ def seconds(text: str, option: str, *, bare_ms: bool = False) -> float:
         raise UsageError(f"{option}: '{text}' is not {error.expected}") from None
 
 
-def in_words(duration_s: float) -> str:
+def human_duration(duration_s: float) -> str:
     """Format a duration in its two largest units, such as `2 h 5 min`, or as `0.4 s` if it is short."""
     if duration_s < _SHORT_S and duration_s != int(duration_s):
         return f"{max(duration_s, 0):.1f} s"

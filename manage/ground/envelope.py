@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ipc.exit_codes import text_of
-from ipc.markup import in_quotes, in_text
+from ipc.markup import escape_xml_text, quote_xml_attribute
 
 API_VERSION = "2.42"
 
@@ -31,13 +31,13 @@ class XmlTag:
     def lines(self, depth: int = 0) -> list[str]:
         """Serialise the element as indented lines, one per tag."""
         pad = "  " * depth
-        pairs = (f" {name}={in_quotes(value)}" for name, value in self.attributes.items())
+        pairs = (f" {name}={quote_xml_attribute(value)}" for name, value in self.attributes.items())
         head = self.name + "".join(pairs)
         if self.raw:
             safe = self.raw.replace("]]>", "]]]]><![CDATA[>")
             return [f"{pad}<{head}><![CDATA[{safe}]]></{self.name}>"]
         if not self.below:
-            return [f"{pad}<{head}>{in_text(self.text)}</{self.name}>" if self.text else f"{pad}<{head}/>"]
+            return [f"{pad}<{head}>{escape_xml_text(self.text)}</{self.name}>" if self.text else f"{pad}<{head}/>"]
         inner = [line for child in self.below for line in child.lines(depth + 1)]
         return [f"{pad}<{head}>", *inner, f"{pad}</{self.name}>"]
 

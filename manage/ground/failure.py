@@ -3,10 +3,12 @@
 This module imports nothing, so that tools called from monitor operations start quickly.
 """
 
-NO_TEXT = "the input contains a control character or invalid UTF-8, which is not allowed in XML or in a name"
+INVALID_CHARACTER_MESSAGE = (
+    "the input contains a control character or invalid UTF-8, which is not allowed in XML or in a name"
+)
 
 
-def is_about_characters(error: Exception) -> bool:
+def is_invalid_character_error(error: Exception) -> bool:
     """Return whether an error was caused by a character that is invalid in XML, a file name or the encoding."""
     if isinstance(error, UnicodeEncodeError):
         return True
@@ -25,6 +27,6 @@ class BackendError(Failure):
     """The CIB could not be read or the change was refused."""
 
 
-def in_words(error: OSError) -> str:
+def format_os_error(error: OSError) -> str:
     """Format an OSError as `FILE: reason`, omitting the file if there is none."""
     return f"{f'{error.filename}: ' if error.filename else ''}{error.strerror or error}"

@@ -10,17 +10,17 @@ from ipc.whole_files import replace_file, rewrite_file
 from manage.ground.failure import Failure
 
 
-def write_whole(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
+def write_atomically(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
     """Replace a file atomically with `ipc.whole_files.replace_file`. Raises Failure."""
-    _told(replace_file, name, data, mode)
+    _write_or_fail(replace_file, name, data, mode)
 
 
 def rewrite(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
     """Rewrite a file in place with `ipc.whole_files.rewrite_file`. Raises Failure."""
-    _told(rewrite_file, name, data, mode)
+    _write_or_fail(rewrite_file, name, data, mode)
 
 
-def _told(
+def _write_or_fail(
     write: Callable[[str | os.PathLike[str], bytes, int | None], None],
     name: str | os.PathLike[str],
     data: bytes,

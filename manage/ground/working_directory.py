@@ -20,7 +20,7 @@ class WorkingDirectory:
 
     def __init__(self, place: str | os.PathLike[str] | None, prefix: str) -> None:
         """Create the directory in `place`, or in the system's temporary directory if that is None. Raises OSError."""
-        self.path, lock = _made(place, prefix)
+        self.path, lock = _create_locked(place, prefix)
         self._end = weakref.finalize(self, _remove, self.path, lock)
 
     def __enter__(self) -> Path:
@@ -34,7 +34,7 @@ class WorkingDirectory:
         self._end()
 
 
-def _made(place: str | os.PathLike[str] | None, prefix: str) -> tuple[Path, int]:
+def _create_locked(place: str | os.PathLike[str] | None, prefix: str) -> tuple[Path, int]:
     while True:
         path = tempfile.mkdtemp(dir=place, prefix=prefix)
         # A concurrent cleanup may remove the directory before it is locked.
@@ -87,7 +87,7 @@ def abandoned(place: str | os.PathLike[str] | None, prefix: str) -> Iterator[Pat
             _remove(Path(path), lock)
 
 
-def clear_up(place: str | os.PathLike[str] | None, prefix: str) -> None:
+def remove_abandoned(place: str | os.PathLike[str] | None, prefix: str) -> None:
     """Remove the temporary directories that killed processes left behind."""
     for _ in abandoned(place, prefix):
         pass

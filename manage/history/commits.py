@@ -18,39 +18,39 @@ from cib.tree.xml import MAX_BYTES
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.ground.packing import read_at_most
-from manage.history.kept_file import KeptFile
-from manage.status.change_words import deeds
+from manage.history.kept_file import StoredFile
+from manage.status.change_words import change_labels
 
 
-class KeptVersion(Struct, frozen=True):
+class ArchivedVersion(Struct, frozen=True):
     """An archived configuration version. `before` is the node's previous version, or None if none is archived."""
 
-    file: KeptFile
+    file: StoredFile
     head: CibHead
     at: float
-    before: KeptFile | None = None
+    before: StoredFile | None = None
     followed: str = ""
     """The version number of `before`."""
 
 
-def head_in(file: KeptFile) -> CibHead:
+def read_cib_header(file: StoredFile) -> CibHead:
     """Read the version and author from the start of an archived CIB. Raises Failure."""
     return head_of(read_document(file, HEAD_BYTES))
 
 
-def kept_versions_in(heads: Sequence[tuple[KeptFile, CibHead]], zone: tzinfo) -> list[KeptVersion]:
+def archived_versions_in(heads: Sequence[tuple[StoredFile, CibHead]], zone: tzinfo) -> list[ArchivedVersion]:
     """Return the distinct versions among archived CIBs. Both `heads` and the result are sorted newest first."""
     # If several files have the same version, the oldest is closest to the change.
     known = [(file, head) for (file, head), (_, older) in pairwise(heads) if head.version != older.version]
     known += heads[-1:]
     found = [
-        KeptVersion(file, head, written_at(head, file, zone), older, before.version)
+        ArchivedVersion(file, head, written_at(head, file, zone), older, before.version)
         for (file, head), (older, before) in pairwise(known)
     ]
-    return [*found, *(KeptVersion(file, head, written_at(head, file, zone)) for file, head in known[-1:])]
+    return [*found, *(ArchivedVersion(file, head, written_at(head, file, zone)) for file, head in known[-1:])]
 
 
-def written_at(head: CibHead, file: KeptFile, zone: tzinfo) -> float:
+def written_at(head: CibHead, file: StoredFile, zone: tzinfo) -> float:
     """Return a version's cib-last-written time in seconds since the epoch, or else the file's modification time."""
     written = parsedate(head.last_written)
     try:
@@ -59,7 +59,7 @@ def written_at(head: CibHead, file: KeptFile, zone: tzinfo) -> float:
         return file.changed_at
 
 
-def read_document(file: KeptFile, most: int = MAX_BYTES) -> bytes:
+def read_document(file: StoredFile, most: int = MAX_BYTES) -> bytes:
     """Read up to `most` bytes of an archived CIB. Raises Failure."""
     try:
         with file.open() as opened:
@@ -70,7 +70,7 @@ def read_document(file: KeptFile, most: int = MAX_BYTES) -> bytes:
         raise Failure(exit_codes.DATA_ERROR, str(error)) from None
 
 
-def configuration_in(file: KeptFile) -> Document:
+def configuration_in(file: StoredFile) -> Document:
     """Parse an archived CIB and return it without its status. Raises Failure."""
     try:
         found = Document.from_bytes(read_document(file), file.name)
@@ -82,14 +82,14 @@ def configuration_in(file: KeptFile) -> Document:
         raise Failure(error.rc, f"{file.name}: {error.text}", error.details) from None
 
 
-def words_between(before: Document, after: Document) -> tuple[str, ...]:
+def changes_between(before: Document, after: Document) -> tuple[str, ...]:
     """Return short labels for the differences between two configurations, such as `standby of n1` or `new: web`."""
-    words = (each for change in compare(before.root, after.root) for each in _words(change, before, after))
+    words = (each for change in compare(before.root, after.root) for each in _labels(change, before, after))
     return tuple(dict.fromkeys(words))
 
 
-def _words(change: Change, before: Document, after: Document) -> list[str]:
+def _labels(change: Change, before: Document, after: Document) -> list[str]:
     gone = before.find(change.path) if isinstance(change, Delete) else None
     if gone is not None and gone.tag == "nvpair" and "/crm_config/" in change.path:
         return [f"removed: option {gone.get('name', '')}"]  # The patch contains only the option's ID.
-    return deeds(Patch(changes=(change,)), after)
+    return change_labels(Patch(changes=(change,)), after)

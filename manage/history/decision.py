@@ -6,16 +6,16 @@ from cib.catalogue.runners import is_of_pacekeeper
 from cib.errors import CibError
 from ipc import exit_codes
 from manage.ground.failure import Failure
-from manage.history.kept_inputs import KeptInput
+from manage.history.kept_inputs import SavedInput
 from manage.history.transition_words import listed
 from manage.simulation.document import read_document
 from manage.simulation.explanation import explain
 from manage.simulation.plans import planned_steps
 from manage.simulation.summary import TransitionSummary, summarize
 from manage.simulation.text import TextWriter
-from manage.status.reader import outline_of
-from pengine.collector import paused_collector
-from pengine.local_zone import zone_here
+from manage.status.reader import simulation_status
+from pengine.collector import paused_gc
+from pengine.local_zone import process_zone
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
@@ -26,17 +26,17 @@ from pengine.unpack import unpack_element
 from pengine.vocabulary import PRIMITIVE
 
 
-class ReplayedDecision:
+class SchedulerReplay:
     """A scheduler run on a saved input, evaluated at its original time. Raises Failure if the input is invalid."""
 
-    def __init__(self, kept: KeptInput, *, complete: bool = False) -> None:
+    def __init__(self, kept: SavedInput, *, complete: bool = False) -> None:
         """Run the scheduler. With `complete`, also compute the optional actions, which explanations need."""
         root, _ = read_document(str(kept.path), read_input(kept))
         self._root = root
         try:
-            with paused_collector():
+            with paused_gc():
                 # Ignore the resources that the original cluster could not run, as that cluster did.
-                state = unpack_element(root, zone_here(), as_run=is_of_pacekeeper(root))
+                state = unpack_element(root, process_zone(), as_run=is_of_pacekeeper(root))
                 self._cluster: Cluster = read_cluster(state, kept.at, sanitized=True)
                 self._twice = {
                     each.id: [node.name for node in each.found.running_on]
@@ -49,7 +49,7 @@ class ReplayedDecision:
             raise Failure(error.rc, f"{kept.path}: {error}") from None
         self.summary: TransitionSummary = summarize(self._cluster)
 
-    def words(self) -> list[str]:
+    def planned_actions(self) -> list[str]:
         """Return a short description of each planned action."""
         ends = {each.resource: each.destination for each in self.summary.resources}
         found = [step.text for step in planned_steps(self.summary) if step.subject not in self._twice]
@@ -64,7 +64,7 @@ class ReplayedDecision:
         """Return crm_simulate's output: the status and transition summary if `details`, and the scores if `scores`."""
         writer = TextWriter(quiet=False)
         if details:
-            writer.current_status(outline_of(self._root, self._cluster), None)
+            writer.current_status(simulation_status(self._root, self._cluster), None)
             writer.summary(self.summary)
         if scores:
             writer.scores(self._cluster, scores=True, utilization=False)
@@ -79,7 +79,7 @@ class ReplayedDecision:
         return graph_to_dot(self._cluster, all_actions=False)
 
 
-def read_input(kept: KeptInput) -> bytes:
+def read_input(kept: SavedInput) -> bytes:
     """Return the XML of a saved scheduler input. Raises Failure."""
     try:
         return kept.read()

@@ -20,8 +20,8 @@ from crmd.incidents.records import Incident, Outage, merged
 from crmd.incidents.wording import describe
 from ipc import exit_codes
 from ipc.decoding import from_json
-from manage.actions.other_nodes import AT_ONCE
-from manage.ground.durations import in_words
+from manage.actions.other_nodes import PARALLEL_NODES_MAX
+from manage.ground.durations import human_duration
 from manage.ground.failure import Failure
 from manage.history.source import INCIDENTS, HistorySource, NodeLogs
 from manage.history.transition_words import listed
@@ -66,10 +66,10 @@ def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) 
     if asked is None:
         asked = dict.fromkeys(nodes, "the cluster is not running on the local node")
         asked |= {node.name: _in_files(node, since, is_live=source.live) for node in source.nodes}
-    return together(asked, since, until)
+    return merge_records(asked, since, until)
 
 
-def together(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
+def merge_records(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
     """Merge the incidents in `asked`, which maps each node to its records or an error message.
 
     Raises Failure if there are only errors.
@@ -93,19 +93,19 @@ def _ask_members(nodes: Iterable[str], since: int) -> dict[str, NodeIncidents | 
         if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
             raise Failure(error.rc, error.text) from error
         return None
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         return dict(zip(names, pool.map(lambda name: _ask(name, since), names), strict=True))
 
 
 def _ask(node: str, since: int) -> NodeIncidents | str:
     try:
         with Client.connect() as client:
-            return account_in(client.incidents(node, since))
+            return decode_incidents(client.incidents(node, since))
     except ClientError as error:
         return error.text
 
 
-def account_in(answer: bytes) -> NodeIncidents | str:
+def decode_incidents(answer: bytes) -> NodeIncidents | str:
     """Decode a node's incident records, or return an error message."""
     try:
         return from_json(zlib.decompress(answer), NodeIncidents)
@@ -125,7 +125,7 @@ def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | s
         return f"{INCIDENTS}: {error}"
 
 
-def story(incident: Incident, now: int) -> str:
+def describe_incident(incident: Incident, now: int) -> str:
     """Summarise an incident in one line: its cause, the recovery steps and the downtime of each service."""
     clauses = [incident.cause + _times(incident.steps[0].times)]
     for step in incident.steps[1:]:
@@ -134,7 +134,7 @@ def story(incident: Incident, now: int) -> str:
         clauses.append(f"{text} after {_span(step.at - incident.began)}{_times(step.times)}")
     together: dict[str, list[str]] = {}
     for outage in incident.outages:
-        together.setdefault(_fate(outage, incident.began, now), []).append(outage.service)
+        together.setdefault(_describe_outage(outage, incident.began, now), []).append(outage.service)
     clauses += [f"{listed(dict.fromkeys(names))} {fate}" for fate, names in together.items()]
     if not incident.outages and incident.ended:
         clauses.append("no downtime")
@@ -142,29 +142,29 @@ def story(incident: Incident, now: int) -> str:
     return "; ".join(clauses) + (" (planned)" if incident.is_planned else "") + left
 
 
-def _fate(outage: Outage, began: int, now: int) -> str:
-    away = bounds_in_words(*outage.bounds(0, now))
+def _describe_outage(outage: Outage, began: int, now: int) -> str:
+    away = format_bounds(*outage.bounds(0, now))
     if not outage.back_at:
         return f"still down, for {away} so far"
     end = f"running on {listed(outage.nodes)}" if outage.nodes else "stopped on request"
     return f"{end} after {_span(outage.back_at - began)}, downtime {away}"
 
 
-def bounds_in_words(least_ms: float, most_ms: float) -> str:
+def format_bounds(least_ms: float, most_ms: float) -> str:
     """Format a range of durations. The bounds are rounded outwards, so that the range contains the true value."""
     least, most = math.floor(least_ms / 1000), math.ceil(most_ms / 1000)
     if not least:
-        return f"at most {_whole(most)}" if most else "0 s"
-    return f"{least} to {most} s" if most < 60 else f"{_whole(least)} to {_whole(most)}"
+        return f"at most {_format_seconds(most)}" if most else "0 s"
+    return f"{least} to {most} s" if most < 60 else f"{_format_seconds(least)} to {_format_seconds(most)}"
 
 
-def _whole(seconds: int) -> str:
+def _format_seconds(seconds: int) -> str:
     units = ((seconds // 86400, "d"), (seconds // 3600 % 24, "h"), (seconds // 60 % 60, "min"), (seconds % 60, "s"))
     return " ".join(f"{count} {unit}" for count, unit in units if count)
 
 
 def _span(ms: int) -> str:
-    return f"{max(0, ms) / 1000:.1f} s" if ms < 9950 else in_words(ms / 1000)
+    return f"{max(0, ms) / 1000:.1f} s" if ms < 9950 else human_duration(ms / 1000)
 
 
 def _times(times: int) -> str:

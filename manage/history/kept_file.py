@@ -9,7 +9,7 @@ from typing import IO
 from msgspec import Struct
 
 
-class KeptFile(Struct, frozen=True):
+class StoredFile(Struct, frozen=True):
     """A file's metadata and a function that opens it. `changed_at` is in seconds since the epoch."""
 
     name: str
@@ -19,7 +19,7 @@ class KeptFile(Struct, frozen=True):
     """Opens the file, which the caller must close. Raises OSError and Failure."""
 
 
-def kept_at(path: Path) -> KeptFile:
+def stored_file_at(path: Path) -> StoredFile:
     """Return a handle for a local file. Raises OSError."""
     status = path.stat()
-    return KeptFile(path.name, status.st_size, status.st_mtime, lambda: path.open("rb"))
+    return StoredFile(path.name, status.st_size, status.st_mtime, lambda: path.open("rb"))

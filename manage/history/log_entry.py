@@ -73,7 +73,7 @@ class LogEntry(Struct, frozen=True):
         return LoggedOperation(resource, task, self.number("interval_ms"), node) if resource and task and node else None
 
 
-class LineClock:
+class TimestampParser:
     """Parses the timestamps of log lines. A missing year is inferred from `newest`, the latest possible time."""
 
     def __init__(self, zone: tzinfo, newest: float) -> None:
@@ -126,14 +126,14 @@ def read_entry(at: float, node: str, line: str) -> LogEntry:
     rest = line[start.end() :] if start is not None else line
     note = _NOTE.match(rest)
     if note is not None:
-        text, event, fields = _take_apart(rest[note.end() :].rstrip())
+        text, event, fields = _split_fields(rest[note.end() :].rstrip())
         return LogEntry(at, node, line, _LEVELS[note[3]], text, note[2], event, with_legacy_fields(event, text, fields))
     said = _LEVEL_WORD.search(rest[:200])
     level = _LEVELS[said[1].lower()] if said is not None else "info"
     return LogEntry(at, node, line, level, rest.strip(), (start[1] or "") if start is not None else "")
 
 
-def _take_apart(said: str) -> tuple[str, str, dict[str, str]]:
+def _split_fields(said: str) -> tuple[str, str, dict[str, str]]:
     """Split a message that `ipc.note` rendered into its text, event name and fields."""
     place = len(said)
     for _ in range(_TAILS_TRIED):

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import IO
 
 from manage.ground.packing import is_packed, open_unpacked
-from manage.history.log_entry import LineClock, LogEntry, read_entry
+from manage.history.log_entry import LogEntry, TimestampParser, read_entry
 from manage.history.log_lines import check_encoding, read_lines, skip_line
 
 FOLLOWING_MAX = 500
@@ -40,10 +40,10 @@ def lines_between(path: Path, since: float, until: float, zone: tzinfo) -> Itera
         if newest >= since - DISORDER_S:
             with open_unpacked(each, each.name) as file:
                 check_encoding(file, str(each))
-                clock = LineClock(zone, newest)
+                clock = TimestampParser(zone, newest)
                 if not is_packed(each.name):
-                    file.seek(place_of(file, clock, since - DISORDER_S))
-                yield from within(file, clock, since, until)
+                    file.seek(offset_before(file, clock, since - DISORDER_S))
+                yield from read_period(file, clock, since, until)
 
 
 def entries_between(path: Path, node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:
@@ -56,7 +56,7 @@ def merged(streams: Iterable[Iterator[LogEntry]]) -> Iterator[LogEntry]:
     return heapq.merge(*streams, key=lambda entry: entry.at)
 
 
-def within(file: IO[bytes], clock: LineClock, since: float, until: float) -> Iterator[tuple[float, str]]:
+def read_period(file: IO[bytes], clock: TimestampParser, since: float, until: float) -> Iterator[tuple[float, str]]:
     """Yield (time, text) for the entries of a period, starting at the file's current position."""
     at: float | None = None
     held: list[str] = []
@@ -75,7 +75,7 @@ def within(file: IO[bytes], clock: LineClock, since: float, until: float) -> Ite
         yield at, "\n".join(held)
 
 
-def place_of(file: IO[bytes], clock: LineClock, since: float) -> int:
+def offset_before(file: IO[bytes], clock: TimestampParser, since: float) -> int:
     """Return the offset of a line shortly before the time `since`, found by binary search."""
     low, high = 0, file.seek(0, os.SEEK_END)
     while high - low > _SEARCHED_BYTES:
@@ -91,7 +91,7 @@ def place_of(file: IO[bytes], clock: LineClock, since: float) -> int:
     return file.tell()
 
 
-def _time_after(file: IO[bytes], clock: LineClock, place: int, end: int) -> float | None:
+def _time_after(file: IO[bytes], clock: TimestampParser, place: int, end: int) -> float | None:
     """Return the first timestamp between the offsets `place` and `end`, or None if there is none."""
     file.seek(place)
     skip_line(file)

@@ -14,9 +14,9 @@ from typing import IO
 from msgspec import Struct
 
 from manage.ground.packing import is_packed, open_unpacked
-from manage.history.kept_file import KeptFile
-from manage.history.log_entry import LineClock, LogEntry, read_entry
-from manage.history.log_files import DISORDER_S, FOLLOWING_MAX, place_of, within
+from manage.history.kept_file import StoredFile
+from manage.history.log_entry import LogEntry, TimestampParser, read_entry
+from manage.history.log_files import DISORDER_S, FOLLOWING_MAX, offset_before, read_period
 from manage.history.log_lines import check_encoding, read_lines, skip_line
 
 WINDOW_BYTES = 16 << 20
@@ -39,8 +39,8 @@ class Window(Struct, frozen=True):
     """The time of the log's first entry, if the log begins within the requested period."""
 
 
-def newest(
-    files: Sequence[KeptFile],
+def read_window(
+    files: Sequence[StoredFile],
     node: str,
     since: float,
     until: float,
@@ -60,10 +60,10 @@ def newest(
             first = None  # The log begins before the period.
             break
         with file.open() as opened:
-            clock = LineClock(zone, file.changed_at)
-            content, is_whole = _part(opened, file, clock, since, until, most)
-            first = _first(content, clock)
-            lines = [(at, line) for at, line in within(content, clock, since, until) if at < until]
+            clock = TimestampParser(zone, file.changed_at)
+            content, is_whole = _seek_window(opened, file, clock, since, until, most)
+            first = _first_timestamp(content, clock)
+            lines = [(at, line) for at, line in read_period(content, clock, since, until) if at < until]
         parts.append([read_entry(at, node, line) for at, line in lines if everything or not _QUIET.search(line)])
         most -= sum(len(line) for _, line in lines)
         if not is_whole or most <= 0:
@@ -73,46 +73,48 @@ def newest(
     return Window([*chain.from_iterable(reversed(parts))], since, begins)
 
 
-def last_written(file: KeptFile, zone: tzinfo) -> float | None:
+def last_written(file: StoredFile, zone: tzinfo) -> float | None:
     """Return the last timestamp in a log, or None if the log is compressed or has none. Raises OSError."""
     if is_packed(file.name):
         return None
     with file.open() as opened:
-        clock = LineClock(zone, file.changed_at)
+        clock = TimestampParser(zone, file.changed_at)
         opened.seek(max(opened.seek(0, os.SEEK_END) - _END, 0))
         written = [at for line in islice(read_lines(opened), _END) if (at := clock.at(line)) is not None]
     return max(written, default=None)
 
 
-def following(files: Sequence[KeptFile], node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:
+def entries_after(
+    files: Sequence[StoredFile], node: str, since: float, until: float, zone: tzinfo
+) -> Iterator[LogEntry]:
     """Yield up to `AFTER_BYTES` of log entries, starting at the time `since`. Raises OSError and Failure."""
     left = AFTER_BYTES
     for file in reversed(_by_age(files)):
         if file.changed_at < since or is_packed(file.name):
             continue
         with file.open() as opened:
-            clock = LineClock(zone, file.changed_at)
-            opened.seek(place_of(opened, clock, since - DISORDER_S))
-            for at, line in within(opened, clock, since, until):
+            clock = TimestampParser(zone, file.changed_at)
+            opened.seek(offset_before(opened, clock, since - DISORDER_S))
+            for at, line in read_period(opened, clock, since, until):
                 yield read_entry(at, node, line)
                 left -= len(line)
                 if left <= 0:
                     return
 
 
-def _by_age(files: Sequence[KeptFile]) -> list[KeptFile]:
+def _by_age(files: Sequence[StoredFile]) -> list[StoredFile]:
     """Sort files by modification time, newest first."""
     return sorted(files, key=lambda file: (file.changed_at, file.name), reverse=True)
 
 
-def _part(
-    file: IO[bytes], kept: KeptFile, clock: LineClock, since: float, until: float, most: int
+def _seek_window(
+    file: IO[bytes], kept: StoredFile, clock: TimestampParser, since: float, until: float, most: int
 ) -> tuple[IO[bytes], bool]:
     """Return a stream positioned at the last `most` bytes of the period, and whether they cover the whole period."""
     if is_packed(kept.name):
         return _unpacked(open_unpacked(file, kept.name), clock, until, most)
     check_encoding(file, kept.name)
-    begin, end = (place_of(file, clock, at) for at in (since - DISORDER_S, until))
+    begin, end = (offset_before(file, clock, at) for at in (since - DISORDER_S, until))
     is_whole = end - begin <= most
     file.seek(begin if is_whole else end - most)
     if not is_whole:
@@ -120,7 +122,7 @@ def _part(
     return file, is_whole
 
 
-def _unpacked(file: IO[bytes], clock: LineClock, until: float, most: int) -> tuple[IO[bytes], bool]:
+def _unpacked(file: IO[bytes], clock: TimestampParser, until: float, most: int) -> tuple[IO[bytes], bool]:
     """Buffer the last `most` bytes before `until` from a compressed log, stopping at any damaged data.
 
     Return the buffer and whether it reaches back to the start of the file.
@@ -135,7 +137,7 @@ def _unpacked(file: IO[bytes], clock: LineClock, until: float, most: int) -> tup
             break
         if not block:
             break
-        at = _first(BytesIO(block), clock)
+        at = _first_timestamp(BytesIO(block), clock)
         if at is not None and at > until + DISORDER_S:
             break
         blocks.append(block)
@@ -146,7 +148,7 @@ def _unpacked(file: IO[bytes], clock: LineClock, until: float, most: int) -> tup
     return BytesIO(b"".join(blocks)), is_whole
 
 
-def _first(file: IO[bytes], clock: LineClock) -> float | None:
+def _first_timestamp(file: IO[bytes], clock: TimestampParser) -> float | None:
     """Return the next timestamp in a file without changing the file position."""
     place = file.tell()
     found = next((at for line in islice(read_lines(file), FOLLOWING_MAX) if (at := clock.at(line)) is not None), None)

@@ -19,10 +19,10 @@ OPEN_MAX = 50
 _SERIOUS = {"warning": "risk", "error": "wrong", "critical": "wrong"}
 _DONE = {"create": "new:", "modify": "changed", "replace": "replaced", "delete": "removed", "move": "moved"}
 
-Told = Callable[[LogEntry], Happening | None]
+EventRule = Callable[[LogEntry], Happening | None]
 
 
-class Telling:
+class TimelineBuilder:
     """Builds a timeline from one node's log entries, which must be added in chronological order."""
 
     def __init__(self, node: str) -> None:
@@ -33,41 +33,41 @@ class Telling:
         self._others: list[Happening] = []
         self._members: frozenset[str] | None = None
 
-    def take(self, entry: LogEntry) -> None:
+    def add_entry(self, entry: LogEntry) -> None:
         """Add the next log entry to the timeline."""
         number = entry.fields.get("transition", "")
         if entry.event == "transition.begins":
             self._runs[number] = LoggedRun(entry.number("transition"), entry.at)
             self._all_runs.append(self._runs[number])
         elif number in self._runs:
-            self.end(entry)
+            self.update_transitions(entry)
         elif entry.event == "view.installed":
             self._view(entry)
-        elif (found := _happening(entry)) is not None:
-            self.end(entry)
+        elif (found := _timeline_event(entry)) is not None:
+            self.update_transitions(entry)
             self._others.append(found)
 
-    def end(self, entry: LogEntry) -> None:
+    def update_transitions(self, entry: LogEntry) -> None:
         """Apply a log entry to a known transition. Ignore entries that belong to none."""
         if entry.event in FAILURES:
-            any(each.orders.take_failure(entry) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
+            any(each.orders.record_failure(entry) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
         run = self._runs.get(entry.fields.get("transition", ""))
         if run is not None:
-            run.take(entry)
+            run.record(entry)
 
     @property
     def is_waiting(self) -> bool:
         """Whether any transition has begun but not yet ended."""
         return any(run.over is None for run in self._all_runs)
 
-    def told(self) -> list[Happening]:
+    def timeline(self) -> list[Happening]:
         """Return the timeline in chronological order."""
         runs = [self._transition(run) for run in self._all_runs]
         return without_repetition(sorted((*self._others, *runs), key=lambda one: one.at))
 
     def _transition(self, run: LoggedRun) -> Happening:
         return Happening(
-            run.began, "transition", run.orders.words() or "No resource was started or stopped",
+            run.began, "transition", run.orders.summary() or "No resource was started or stopped",
             "risk" if run.undone or run.orders.failures else "", (self._node,), run.over, outcome=run.result,
             transition=f"{self._node}:{run.input_name}" if run.input_name else "",
             resources=run.orders.resources, nodes=run.orders.nodes,
@@ -90,7 +90,7 @@ def _names(entry: LogEntry, name: str) -> list[str]:
     return [each for each in entry.fields.get(name, "").split(",") if each]
 
 
-def _happening(entry: LogEntry) -> Happening | None:
+def _timeline_event(entry: LogEntry) -> Happening | None:
     """Convert a single log entry to a timeline event, or return None if it is not significant."""
     rule = _RULES.get(entry.event)
     if rule is not None:
@@ -108,20 +108,20 @@ def _happening(entry: LogEntry) -> Happening | None:
     return _as_written("failure", level, entry)
 
 
-def _plain(kind: Kind, level: str = "") -> Told:
+def _plain(kind: Kind, level: str = "") -> EventRule:
     """Return a rule that quotes the log message in the timeline."""
     return partial(_as_written, kind, level)
 
 
 def _as_written(kind: Kind, level: str, entry: LogEntry) -> Happening:
-    text = _begun(entry, entry.text.partition("\n")[0]) or "(an empty line)"
+    text = _capitalised(entry, entry.text.partition("\n")[0]) or "(an empty line)"
     return Happening(
         entry.at, kind, _shortened(text), level, (entry.node,),
         resources=tuple(_field(entry, "resource")), nodes=tuple(_field(entry, "node", "target", "peer", "dc")),
     )  # fmt: skip
 
 
-def _begun(entry: LogEntry, text: str) -> str:
+def _capitalised(entry: LogEntry, text: str) -> str:
     """Capitalise the first word of a message, unless that word is a name."""
     word = text.partition(" ")[0].rstrip(":")
     is_name = not word.isalpha() or word in (entry.node, *entry.fields.values())
@@ -167,7 +167,7 @@ def _cib_changes(entry: LogEntry) -> str:
     return f"{text}, and {more} more" if (more := entry.number("more")) else text
 
 
-def _ordered(entry: LogEntry) -> Happening | None:
+def _console_request(entry: LogEntry) -> Happening | None:
     """Return an event for an unsuccessful console request. Successful requests appear as configuration changes."""
     fields = entry.fields
     if fields.get("outcome") in ("begun", "done"):
@@ -193,7 +193,7 @@ def _shortened(text: str) -> str:
 
 
 _FAILURES = ("operation.failed", "action.lost", "transition.action_failed", "agent.stuck", "self-stop.failed")
-_RULES: dict[str, Told] = {
+_RULES: dict[str, EventRule] = {
     "peer.lost": _lost,
     "peer.restarted": _plain("node", "risk"),
     "view.lost": _plain("node", "wrong"),
@@ -213,7 +213,7 @@ _RULES: dict[str, Told] = {
     "tool.changed": _changed,
     "tool.refused": _changed,
     "tool.asked": _nothing,
-    "console.did": _ordered,
+    "console.did": _console_request,
     "console.refused": _refused,
     "cleanup": _nothing,
     "peer.suspected": _nothing,
@@ -221,17 +221,19 @@ _RULES: dict[str, Told] = {
 }
 
 
-def tell(node: str, entries: Iterable[LogEntry], following: Callable[[], Iterable[LogEntry]]) -> list[Happening]:
+def build_timeline(
+    node: str, entries: Iterable[LogEntry], following: Callable[[], Iterable[LogEntry]]
+) -> list[Happening]:
     """Build the timeline of a node's log `entries`.
 
     If a transition is unfinished, call `following` for later entries that contain its outcome.
     """
-    telling = Telling(node)
+    telling = TimelineBuilder(node)
     for entry in entries:
-        telling.take(entry)
+        telling.add_entry(entry)
     if telling.is_waiting:
         for entry in following():
-            telling.end(entry)
+            telling.update_transitions(entry)
             if not telling.is_waiting:
                 break
-    return telling.told()
+    return telling.timeline()

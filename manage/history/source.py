@@ -24,8 +24,8 @@ from heartbeat.config.ha_cf import read_ha_cf
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.ground.failure import Failure
-from manage.ground.working_directory import WorkingDirectory, clear_up
-from pengine.local_zone import local_zone, zone_here
+from manage.ground.working_directory import WorkingDirectory, remove_abandoned
+from pengine.local_zone import local_zone, process_zone
 
 LIVE = "live"
 LOG_NAMES = ("ha-log.txt", "ha-log", "pacemaker.log", "journal.log", "messages")
@@ -68,7 +68,7 @@ class HistorySource(Struct, frozen=True):
         """Whether the source is the local node rather than a report."""
         return self.name == LIVE
 
-    def give_up(self) -> None:
+    def close(self) -> None:
         """Remove the unpacked files. Call this explicitly, because the process may exit without running finalisers."""
         if self.unpacked is not None:
             self.unpacked.remove()
@@ -83,7 +83,7 @@ def open_source(name: str) -> HistorySource:
         return HistorySource(str(path), _nodes_below(path, name))
     if not path.exists():
         raise Failure(exit_codes.NO_SUCH, f"report {name} does not exist. To create it, run 'crm report {name}'")
-    clear_up(None, "crm-history-")
+    remove_abandoned(None, "crm-history-")
     directory = WorkingDirectory(None, "crm-history-")
     try:
         unpack(path, directory.path)
@@ -98,7 +98,7 @@ def live_source(directories: NodeDirectories) -> HistorySource:
     node = os.uname().nodename
     cib = directories.cib / "cib.xml"
     return HistorySource(
-        LIVE, (NodeLogs(node, log_of(directories), directories.state / INPUTS, zone_here(), cib),)
+        LIVE, (NodeLogs(node, log_of(directories), directories.state / INPUTS, process_zone(), cib),)
     )  # fmt: skip
 
 
@@ -162,7 +162,7 @@ def _node_files(directory: Path) -> NodeLogs:
     try:
         zone = local_zone((directory / ZONE_FILE).read_text(encoding="ascii", errors="replace").strip())
     except OSError:
-        zone = zone_here()
+        zone = process_zone()
     cib = directory / "cib.xml"
     inputs = directory / INPUTS
     return NodeLogs(directory.name, _log_in(directory), inputs, zone, cib if cib.is_file() else None)

@@ -58,34 +58,34 @@ class Happening(Struct, frozen=True):
         return self.until - self.at if self.until is not None else None
 
 
-def joined(parts: Iterable[Iterable[Happening]]) -> list[Happening]:
+def merge_timelines(parts: Iterable[Iterable[Happening]]) -> list[Happening]:
     """Merge the timelines of several nodes chronologically, combining the events that more than one node reported."""
     found: list[Happening] = []
     last: dict[tuple[str, ...], int] = {}
     for one in sorted((one for part in parts for one in part), key=lambda one: one.at):
-        key = _same(one)
+        key = _identity(one)
         place = last.get(key)
-        if place is not None and _tell_of_one_thing(found[place], one):
-            found[place] = _both(found[place], one)
+        if place is not None and _is_duplicate(found[place], one):
+            found[place] = _merge(found[place], one)
             continue
         last[key] = len(found)
         found.append(one)
     return found
 
 
-def _same(one: Happening) -> tuple[str, ...]:
+def _identity(one: Happening) -> tuple[str, ...]:
     """Return a key that is equal for different nodes' reports of the same event."""
     if one.kind == "change" and one.version:
         return (one.kind, one.version)
     return (one.kind, one.text, one.transition)
 
 
-def _tell_of_one_thing(first: Happening, second: Happening) -> bool:
+def _is_duplicate(first: Happening, second: Happening) -> bool:
     is_near = bool(second.version) or second.at - first.at <= TOGETHER_S
     return is_near and not set(second.told_by) <= set(first.told_by)
 
 
-def _both(first: Happening, second: Happening) -> Happening:
+def _merge(first: Happening, second: Happening) -> Happening:
     """Merge two reports of the same event, preferring the one that names the user."""
     told_by = tuple(dict.fromkeys((*first.told_by, *second.told_by)))
     fuller = first if first.user or not second.user else second
@@ -100,7 +100,7 @@ def without_repetition(told: Iterable[Happening]) -> list[Happening]:
         found[place] = one
         if one.kind not in REPEATED:
             continue
-        key = (*_same(one), one.level)
+        key = (*_identity(one), one.level)
         before = found.get(last.get(key, -1))
         if before is not None and one.at - before.at <= AGAIN_S:
             del found[last[key]]

@@ -48,7 +48,7 @@ def parse_time(text: str, now: int, zone: tzinfo) -> int:
     ago = _AGO.fullmatch(words)
     if ago is not None:
         return now - int(ago[1]) * _UNITS_S[ago[2][0]]
-    words, before = _plainer(words), words
+    words, before = _normalise(words), words
     try:
         if _DATE.fullmatch(words):
             return parse_instant(f"{words} 00:00:00", zone)
@@ -61,7 +61,7 @@ def parse_time(text: str, now: int, zone: tzinfo) -> int:
     return at - DAY_S if at > now and is_time_alone(words) else at
 
 
-def _plainer(words: str) -> str:
+def _normalise(words: str) -> str:
     """Normalise a time by removing the weekday, unifying the date separators and converting to the 24-hour clock."""
     words = _SLASHED.sub(r"\1-\2-\3", _WEEKDAY.sub("", words))
     words = _DASHED.sub(lambda date: f"{date[1]} {date[2]} {date[3] or 20}{date[4]}", words)

@@ -17,11 +17,11 @@ FAILURES = ("result.failed", "result.unexpected", "action.lost")
 _QUIET = ("monitor", "notify", "delete", "cancel")
 """The operations that summaries omit because they do not change a resource's state."""
 
-Fate = tuple[str, str, str]
+ResourceOutcome = tuple[str, str, str]
 """The effect on a resource, as a past-tense verb, the source node and the target node."""
 
 
-class Orders:
+class TransitionActions:
     """Collects the actions that one transition requested."""
 
     def __init__(self) -> None:
@@ -32,7 +32,7 @@ class Orders:
         self._fenced: dict[str, None] = {}
         self._unfenced: dict[str, None] = {}
 
-    def take(self, entry: LogEntry) -> None:
+    def record(self, entry: LogEntry) -> None:
         """Record a resource operation or a fencing request. Ignore other events."""
         if entry.event in ("fence.ordered", "fence.elsewhere"):
             targets = self._unfenced if entry.fields.get("action") == "on" else self._fenced
@@ -43,7 +43,7 @@ class Orders:
             elif order.task == "monitor" and not order.interval_ms:
                 self._probed[order.node] = None
 
-    def take_failure(self, entry: LogEntry) -> bool:
+    def record_failure(self, entry: LogEntry) -> bool:
         """Record a failed operation, and return whether this transition requested it."""
         failed = entry.operation
         if failed is None or (failed.task, failed.node) not in self._tasks.get(failed.resource, ()):
@@ -69,12 +69,12 @@ class Orders:
         hosts = (node for tasks in self._tasks.values() for _, node in tasks)
         return tuple(dict.fromkeys((*self._fenced, *self._unfenced, *hosts)))
 
-    def words(self) -> str:
+    def summary(self) -> str:
         """Summarise the transition. Return an empty string if it neither changed nor probed anything."""
-        together: dict[Fate, list[str]] = {}
+        together: dict[ResourceOutcome, list[str]] = {}
         for resource, tasks in self._tasks.items():
             if resource not in self._failed:
-                together.setdefault(_fate(tasks), []).append(resource)
+                together.setdefault(_outcome(tasks), []).append(resource)
         fenced = [f"Waited for the fencing of {listed(self._fenced)}"] if self._fenced else []
         fenced += [f"Waited for the unfencing of {listed(self._unfenced)}"] if self._unfenced else []
         done = (_clause(fate, names) for fate, names in together.items())
@@ -84,7 +84,7 @@ class Orders:
         return said
 
 
-def _fate(tasks: list[tuple[str, str]]) -> Fate:
+def _outcome(tasks: list[tuple[str, str]]) -> ResourceOutcome:
     where = dict(tasks)
     started, stopped = where.get("start"), where.get("stop")
     if "migrate_from" in where and "migrate_to" in where:
@@ -102,7 +102,7 @@ def _fate(tasks: list[tuple[str, str]]) -> Fate:
     return "Reloaded", "", tasks[0][1]
 
 
-def _clause(fate: Fate, names: list[str]) -> str:
+def _clause(fate: ResourceOutcome, names: list[str]) -> str:
     verb, origin, place = fate
     if origin and origin != place:
         return f"{verb} {listed(names)} from {origin} to {place}"

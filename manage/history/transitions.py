@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from msgspec import Struct, field
 
 from ipc.digits import is_number
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from manage.ground.packing import plain_name
-from manage.history.kept_inputs import KeptInput
+from manage.history.kept_inputs import SavedInput
 from manage.history.log_entry import LogEntry
-from manage.history.transition_words import FAILURES, NAMED_MAX, Orders
+from manage.history.transition_words import FAILURES, NAMED_MAX, TransitionActions
 
 
 class LoggedRun(Struct):
@@ -27,11 +27,11 @@ class LoggedRun(Struct):
     """`complete`, `incomplete` or `aborted`; empty until the transition ends."""
     undone: int = 0
     """The number of actions that were not run."""
-    orders: Orders = field(default_factory=Orders)
+    orders: TransitionActions = field(default_factory=TransitionActions)
     abort_reason: str = ""
     input_name: str = ""
 
-    def take(self, entry: LogEntry) -> None:
+    def record(self, entry: LogEntry) -> None:
         """Record a log event that carries the number of this transition."""
         if entry.event == "pengine.input":
             self.input_name = plain_name(entry.fields.get("file", ""))
@@ -39,7 +39,7 @@ class LoggedRun(Struct):
             self.over, self.undone = entry.at, entry.number("unfinished")
             self.outcome, self.abort_reason = entry.fields.get("outcome", ""), entry.fields.get("reason", "")
         else:
-            self.orders.take(entry)
+            self.orders.record(entry)
 
     @property
     def result(self) -> str:
@@ -54,7 +54,7 @@ class LoggedRun(Struct):
 class PastTransition(Struct, frozen=True):
     """A saved scheduler input, and the execution of its transition if that is in the log."""
 
-    kept: KeptInput
+    kept: SavedInput
     run: LoggedRun | None
 
     @property
@@ -64,9 +64,9 @@ class PastTransition(Struct, frozen=True):
             return "not in the log"
         if self.run.over is None:
             return "still running, or its outcome is not in the log"
-        return f"{in_words(self.run.over - self.run.began)}, {self.run.result}"
+        return f"{human_duration(self.run.over - self.run.began)}, {self.run.result}"
 
-    def told(self, plans: str) -> str:
+    def describe(self, plans: str) -> str:
         """Return `plans` if the transition completed.
 
         Otherwise list the failures first and mark `plans` as only planned.
@@ -85,7 +85,7 @@ def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
     for entry in entries:
         if entry.event in FAILURES:
             runs = (run for (node, _), run in reversed(unfinished.items()) if node == entry.node)
-            any(run.orders.take_failure(entry) for run in runs)
+            any(run.orders.record_failure(entry) for run in runs)
         number = entry.fields.get("transition", "")
         if not is_number(number):
             continue
@@ -93,7 +93,7 @@ def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
         if entry.event == "transition.begins":
             running[key] = unfinished[key] = LoggedRun(int(number), entry.at)
         elif (run := running.get(key)) is not None:
-            run.take(entry)
+            run.record(entry)
             if run.over is not None:
                 unfinished.pop(key, None)
             if run.input_name:

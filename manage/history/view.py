@@ -13,13 +13,13 @@ from ipc import exit_codes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.packing import PACKED, plain_name
-from manage.history.kept_inputs import KeptInput, kept_input, kept_inputs
+from manage.history.kept_inputs import SavedInput, saved_input, saved_inputs
 from manage.history.log_entry import LogEntry
 from manage.history.log_files import entries_between, merged
 from manage.history.source import HistorySource, NodeLogs
 from manage.history.times import show_time
 from manage.history.transitions import PastTransition, runs_in
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 LIVE_FRAME_S = 86_400
 """The default length of the period for the live source."""
@@ -52,7 +52,7 @@ class HistoryBrowser(Struct):
     @property
     def frame_text(self) -> str:
         """The selected period, formatted for display."""
-        zone = zone_here()
+        zone = process_zone()
         since, until = self.frame
         end = "now" if self.until is None and self.source.live else "the end"
         began = show_time(since, zone) if since else "the beginning"
@@ -98,16 +98,16 @@ class HistoryBrowser(Struct):
         except OSError as error:
             raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
 
-    def inputs(self, *, all_times: bool = False) -> list[KeptInput]:
+    def inputs(self, *, all_times: bool = False) -> list[SavedInput]:
         """Return the scheduler inputs of the selected period, or of `all_times`, oldest first. Raises Failure."""
         since, until = (0, time.time() + LIVE_FRAME_S) if all_times else self.frame
         try:
-            found = [kept for node in self.chosen for kept in kept_inputs(node.inputs, node.name, since, until)]
+            found = [kept for node in self.chosen for kept in saved_inputs(node.inputs, node.name, since, until)]
         except OSError as error:
             raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
         return sorted(found, key=lambda kept: (kept.at, kept.node, kept.number))
 
-    def transitions(self, inputs: list[KeptInput]) -> list[PastTransition]:
+    def transitions(self, inputs: list[SavedInput]) -> list[PastTransition]:
         """Pair each scheduler input with its transition in the logs. Raises Failure."""
         if not inputs:
             return []
@@ -115,7 +115,7 @@ class HistoryBrowser(Struct):
         runs = runs_in(entries)
         return [PastTransition(kept, runs.get((kept.node, kept.name))) for kept in inputs]
 
-    def find_input(self, word: str = "") -> KeptInput:
+    def find_input(self, word: str = "") -> SavedInput:
         """Return the scheduler input that a command argument identifies.
 
         The argument is a number, NODE:NUMBER, a file name, or a negative offset from the latest input. The default is
@@ -124,7 +124,7 @@ class HistoryBrowser(Struct):
         if "/" in word or word.endswith((*PACKED, ".xml")):
             path = Path(word).expanduser()
             if path.is_file():
-                return kept_input(path, path.parent.name)
+                return saved_input(path, path.parent.name)
         # Unless the user has set a period, find the latest transition regardless of its age.
         inputs = self.inputs(all_times=self.since is None and self.until is None)
         if not word or re.fullmatch(r"-\d+", word):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from manage.importing.proposal import NodeFile, Place, Proposal, Remark, Requirement, Verdict
+from manage.importing.proposal import NodeFile, Place, PreviewNote, Proposal, Requirement, Verdict
 
 
 class ProposalBuilder:
@@ -15,7 +15,7 @@ class ProposalBuilder:
     ) -> None:
         """`to_id` turns a name into a valid ID. `local_nodes` are the cluster's names for this machine."""
         self.lines: list[str] = []
-        self.remarks: list[Remark] = []
+        self.remarks: list[PreviewNote] = []
         self._to_id = to_id
         self._local_nodes = tuple(local_nodes)
         self._files: list[NodeFile] = []
@@ -33,7 +33,7 @@ class ProposalBuilder:
 
     def note(self, verdict: Verdict, place: Place | None, text: str) -> None:
         """Add a note to the import preview."""
-        self.remarks.append(Remark(verdict, place, text))
+        self.remarks.append(PreviewNote(verdict, place, text))
 
     def require(self, node: str, test: str, otherwise: str) -> None:
         """Require the shell command `test` to succeed on `node`. `otherwise` is the error message."""

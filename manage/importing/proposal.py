@@ -45,7 +45,7 @@ class Verdict(Enum):
     TO_DO = "Manual steps"
 
 
-class Remark(Struct, frozen=True):
+class PreviewNote(Struct, frozen=True):
     """A note in the import preview. `place` is its source position, or None for a general note."""
 
     verdict: Verdict
@@ -73,7 +73,7 @@ class Proposal(Struct, frozen=True):
     """The result of an importer. Each item of `lines` is one object in crm syntax."""
 
     lines: tuple[str, ...]
-    remarks: tuple[Remark, ...] = ()
+    remarks: tuple[PreviewNote, ...] = ()
     files: tuple[NodeFile, ...] = ()
     requirements: tuple[Requirement, ...] = ()
 
@@ -89,7 +89,7 @@ class NotImported(Failure):
             super().__init__(exit_codes.DATA_ERROR, f"nothing was imported because of {len(lines)} errors", lines)
 
 
-def account_of(proposal: Proposal) -> str:
+def format_preview_notes(proposal: Proposal) -> str:
     """Format a proposal's files and notes as comments, so that the whole preview remains loadable."""
     lines: list[str] = []
     for file in proposal.files:

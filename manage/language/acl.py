@@ -35,7 +35,7 @@ _PREFIXES = {
 _NEEDS_TYPE = "'attr:' must be combined with 'type:', as in 'type:node attr:uname'"
 
 
-class PermissionError_(ValueError):
+class InvalidPermission(ValueError):
     """An ACL permission is invalid. `place` is the index of the offending word."""
 
     def __init__(self, message: str, place: int) -> None:
@@ -44,7 +44,7 @@ class PermissionError_(ValueError):
 
 
 def permission_from_words(access: str, words: list[str], description: str, identifier: str) -> list[Permission]:
-    """Parse the permissions of one `read`, `write` or `deny` clause. Raises `PermissionError_`.
+    """Parse the permissions of one `read`, `write` or `deny` clause. Raises `InvalidPermission`.
 
     An attribute applies to the preceding type.
     """
@@ -62,7 +62,7 @@ def permission_from_words(access: str, words: list[str], description: str, ident
             elif waiting is None:
                 waiting = place, rest
             else:
-                raise PermissionError_(_NEEDS_TYPE, place)
+                raise InvalidPermission(_NEEDS_TYPE, place)
         elif field == "object_type":
             made.append(Permission(access, "", "", rest, waiting[1] if waiting else "", description, own_id))
             waiting = None
@@ -72,7 +72,7 @@ def permission_from_words(access: str, words: list[str], description: str, ident
             xpath = rest if field == "xpath" else _shortcut_xpath(word, place)
             made.append(Permission(access, xpath, "", "", "", description, own_id))
     if waiting is not None:
-        raise PermissionError_(_NEEDS_TYPE, waiting[0])
+        raise InvalidPermission(_NEEDS_TYPE, waiting[0])
     return made
 
 
@@ -80,7 +80,7 @@ def _shortcut_xpath(word: str, place: int) -> str:
     name, *arguments = word.split(":")
     known = (*SHORTCUTS, "xpath", "ref", "type", "attr")
     if name not in SHORTCUTS:
-        raise PermissionError_(
+        raise InvalidPermission(
             f"'{name}' is not a valid permission target ({', '.join(known)}){did_you_mean(name, known)}",
             place,
         )
@@ -88,12 +88,12 @@ def _shortcut_xpath(word: str, place: int) -> str:
     xpath = base
     if "{" in base:
         if not arguments or not arguments[0]:
-            raise PermissionError_(f"'{name}' needs a resource: {name}:RESOURCE", place)
+            raise InvalidPermission(f"'{name}' needs a resource: {name}:RESOURCE", place)
         xpath = base.format(arguments.pop(0))
     if arguments and further:
         xpath += further.format(arguments.pop(0))
     if arguments:
-        raise PermissionError_(f"'{name}' does not take '{arguments[0]}'", place)
+        raise InvalidPermission(f"'{name}' does not take '{arguments[0]}'", place)
     return xpath
 
 

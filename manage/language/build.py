@@ -139,7 +139,7 @@ def assign_ids(element: Element, previous: Element | None, owner: str, context: 
             context.given.add(child.get("id", ""))
         elif "id-ref" not in child.attrib and str(child.tag) not in _WITHOUT_ID:
             kept = match_.get("id", "") if match_ is not None else ""
-            child.set("id", kept if kept and not context.is_used(kept) else _made_id(child, owner, context))
+            child.set("id", kept if kept and not context.is_used(kept) else _generate_id(child, owner, context))
             context.given.add(child.get("id", ""))
         elif str(child.tag) == "operations" and match_ is not None and match_.get("id") and not child.attrib:
             child.set("id", match_.get("id", ""))
@@ -165,7 +165,7 @@ def _keep_defaults(element: Element, previous: Element) -> None:
             del element.attrib["score"]
 
 
-def _made_id(element: Element, owner: str, context: Context) -> str:
+def _generate_id(element: Element, owner: str, context: Context) -> str:
     base = re.sub(r"[^\w.\-]", ".", _base_id(element, owner))
     if re.match(r"\d+$", owner) or not re.match(r"[A-Za-z_]", base):
         base = f"num-{base}"

@@ -10,18 +10,18 @@ from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import META_BY_NAME as known
 from cib.catalogue.resource_meta import RESOURCE_META
 from manage.language.objects import AttributeSet, ConfigurationObject, Container, Operations, Primitive, Properties
-from manage.language.pasted import false_quote
+from manage.language.pasted import typographic_quote
 
 _KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "op_meta", "rule")
 
-_TO_FILL_IN = re.compile(r"<[^<>]*[^<>/]>$")
+_PLACEHOLDER = re.compile(r"<[^<>]*[^<>/]>$")
 """Matches a placeholder such as `<address>` that was copied from a manual."""
 
 _OPERATIONS = ("monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload",
                "reload-agent", "validate-all", "meta-data")  # fmt: skip
 
 
-def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
+def warnings_for_object(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
     """Return warnings about probable typos and omissions in an object.
 
     `is_typed` means the line is still incomplete.
@@ -29,7 +29,7 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
     if isinstance(thing, Properties):
         # Unknown cluster properties are reported by the commit check instead.
         unknown = [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
-        return unknown + _false_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
+        return unknown + _check_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
     sets: list[AttributeSet] = []
     warnings: list[str] = []
     if isinstance(thing, Container):
@@ -38,17 +38,17 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
         for part in thing.parts:
             if isinstance(part, Operations):
                 warnings += _unknown_operations(thing.id, part)
-                warnings += [] if thing.template or is_typed else _unwatched(thing.id, part)
-                warnings += _false_quotes(thing.id, (given for each in part.operations for given in each.attributes))
+                warnings += [] if thing.template or is_typed else _check_monitor_interval(thing.id, part)
+                warnings += _check_quotes(thing.id, (given for each in part.operations for given in each.attributes))
                 sets += [content for operation in part.operations for content in operation.sets]
             else:
                 sets.append(part)
     for content in sets:
-        warnings += _false_quotes(thing.id, ((pair.name, pair.value) for pair in content.pairs))
+        warnings += _check_quotes(thing.id, ((pair.name, pair.value) for pair in content.pairs))
         if content.keyword == "meta":
             warnings += _unknown_meta(thing.id, content)
         for pair in content.pairs:
-            if _TO_FILL_IN.match(pair.value or ""):
+            if _PLACEHOLDER.match(pair.value or ""):
                 warnings.append(
                     f"{pair.name} of '{thing.id}' is the placeholder {pair.value}: replace it with the real value"
                 )
@@ -60,12 +60,12 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
     return warnings
 
 
-def _false_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> list[str]:
+def _check_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> list[str]:
     """Warn about typographic quotes in values. The message omits the value, which may be a password."""
     return [
         f"the value of {name} in '{identifier}' contains a literal {sign}: to quote a value, use \""
         for name, value in values
-        if (sign := false_quote(value or ""))
+        if (sign := typographic_quote(value or ""))
     ]
 
 
@@ -78,7 +78,7 @@ def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
     ]
 
 
-def _unwatched(identifier: str, operations: Operations) -> list[str]:
+def _check_monitor_interval(identifier: str, operations: Operations) -> list[str]:
     """Warn if none of a resource's monitors has an interval, so that the resource is only probed."""
     intervals = [dict(each.attributes).get("interval", "") for each in operations.operations if each.name == "monitor"]
     if not intervals or any(interval.strip("0sm") for interval in intervals):

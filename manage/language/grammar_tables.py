@@ -46,7 +46,7 @@ def load_tables(grammar: str, starts: tuple[str, ...], cache: str = "") -> Table
             pass
     tables = table_maker.make_tables(grammar, starts)
     if path:
-        _keep(marshal.dumps((grammar, tables)), path)
+        _write_cache(marshal.dumps((grammar, tables)), path)
     return tables
 
 
@@ -65,7 +65,7 @@ def _is_trusted(path: str) -> bool:
     return own and stat.S_ISREG(states[0].st_mode)
 
 
-def _keep(data: bytes, path: str) -> None:
+def _write_cache(data: bytes, path: str) -> None:
     """Write the cache file. Errors are ignored, because they only slow down the next run."""
     temporary = f"{path}.{os.getpid()}"
     try:

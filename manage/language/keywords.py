@@ -45,10 +45,10 @@ USAGES = {
 KEYWORDS = tuple(word for word in USAGES if word != "xml")
 """The start symbols of the grammar."""
 
-OTHER_WORDS = {"resource": "primitive", "ms": "clone", "master": "clone", "collocation": "colocation"}
+KEYWORD_ALIASES = {"resource": "primitive", "ms": "clone", "master": "clone", "collocation": "colocation"}
 """Keyword aliases, each with the keyword whose grammar it shares."""
 
-OBJECT_WORDS = (*KEYWORDS, *OTHER_WORDS, "xml")
+OBJECT_WORDS = (*KEYWORDS, *KEYWORD_ALIASES, "xml")
 """All keywords and aliases that can start a configuration line."""
 
 
@@ -65,6 +65,6 @@ SECRETS = (
 
 def usage_of(keyword: str) -> str:
     """Return the usage text and example for a configuration keyword."""
-    usage, example = USAGES[OTHER_WORDS.get(keyword, keyword)]
+    usage, example = USAGES[KEYWORD_ALIASES.get(keyword, keyword)]
     page = f"Usage: {usage}\n\nExample: crm configure {example}\n"
     return page + (SECRETS if "params" in usage else "")

@@ -26,7 +26,7 @@ def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
     return tuple(found.values())
 
 
-def fault_of(keyword: str, pair: Pair, before: Pair | None) -> str:
+def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
     """Return why a pair is invalid after `before` in a `keyword` set, or an empty string.
 
     A bare name is allowed as an agent flag such as `verbose`. It is rejected after another bare name or after `NAME=`,
@@ -59,4 +59,4 @@ def can_be_written(keyword: str, pairs: tuple[Pair, ...]) -> bool:
         return False
     if any(pair.value is None and pair.name.lower() in _KEYWORDS for pair in pairs):
         return False
-    return not any(fault_of(keyword, pair, before) for before, pair in pairwise((None, *pairs)) if pair is not None)
+    return not any(pair_error(keyword, pair, before) for before, pair in pairwise((None, *pairs)) if pair is not None)

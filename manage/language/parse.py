@@ -12,10 +12,10 @@ from manage.ground.errors import LanguageError, did_you_mean
 from manage.language import terminals
 from manage.language.constraint_items import TransformError
 from manage.language.grammar_tables import kept_in, load_tables
-from manage.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
+from manage.language.keywords import KEYWORD_ALIASES, KEYWORDS, OBJECT_WORDS
 from manage.language.objects import ConfigurationObject, RawXml
 from manage.language.parser import END, Parser, Tables, UnexpectedWord
-from manage.language.pasted import begins_other_remark, false_quote, why_not_first
+from manage.language.pasted import line_start_hint, starts_foreign_comment, typographic_quote
 from manage.language.syntax_tree import Token
 from manage.language.translation import to_object
 from manage.language.words import UnbalancedQuote, Word, split_words
@@ -52,9 +52,9 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
     head = words[0].text.lower()
     if head == "xml":
         return _raw_xml(words, line)
-    keyword = OTHER_WORDS.get(head, head)
+    keyword = KEYWORD_ALIASES.get(head, head)
     if keyword not in KEYWORDS:
-        why = why_not_first(head) or did_you_mean(head, OBJECT_WORDS)
+        why = line_start_hint(head) or did_you_mean(head, OBJECT_WORDS)
         if head == "crm":
             why = ": remove 'crm configure' from the start of the line"
         message = f"'{words[0].text}' is not an object type{why}"
@@ -65,8 +65,8 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
         try:
             _feed(parser, keyword, word, following, line)
         except LanguageError:
-            _refuse_gap(words[1 : place + 1], keyword, line)
-            _refuse_false_quote(words[: place + 1], keyword, line)
+            _reject_placeholder(words[1 : place + 1], keyword, line)
+            _reject_typographic_quote(words[: place + 1], keyword, line)
             raise
     accepted = parser.choices()
     try:
@@ -77,7 +77,7 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
     try:
         return to_object(head, tree)
     except TransformError as error:
-        _refuse_false_quote(words, keyword, line)
+        _reject_typographic_quote(words, keyword, line)
         start, end = (error.start, error.end) if error.start >= 0 else (words[0].start, words[0].end)
         raise LanguageError(keyword, str(error), line, start, end, syntax=True) from None
 
@@ -90,11 +90,11 @@ def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -
             return
         except UnexpectedWord:
             pass
-    message = f"'{word.text}' is not allowed here{_why_not(word.text, parser.accepts())}"
+    message = f"'{word.text}' is not allowed here{_syntax_hint(word.text, parser.accepts())}"
     raise LanguageError(keyword, message, line, word.start, word.end, syntax=True)
 
 
-def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
+def _reject_placeholder(words: list[Word], keyword: str, line: str) -> None:
     """Report a placeholder such as `<instance number>` as the error, instead of the word that follows it."""
     for word in words:
         if "<" in word.text and ">" not in word.text.partition("<")[2]:
@@ -102,19 +102,19 @@ def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
             raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
 
 
-def _refuse_false_quote(words: list[Word], keyword: str, line: str) -> None:
+def _reject_typographic_quote(words: list[Word], keyword: str, line: str) -> None:
     """Report an opening typographic quote as the error, instead of the later word that failed to parse."""
     for word in words:
         value = word.text.partition("=")[2]
-        if not word.quoted and (sign := false_quote(value)) and not false_quote(value.removeprefix(sign)):
+        if not word.quoted and (sign := typographic_quote(value)) and not typographic_quote(value.removeprefix(sign)):
             message = f'{sign} is not a valid quotation mark: use "'
             raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
 
 
-def _why_not(word: str, accepted: list[str]) -> str:
+def _syntax_hint(word: str, accepted: list[str]) -> str:
     if word.startswith("#"):
         return ": a comment must be on its own line"
-    if begins_other_remark(word):
+    if starts_foreign_comment(word):
         return ": a comment must start with # and be on its own line"
     if word.startswith("="):
         return ": write NAME=VALUE without spaces"
@@ -146,7 +146,7 @@ def expectation(words: list[Word]) -> Expectation | None:
     if not words:
         return None
     head = words[0].text.lower()
-    keyword = OTHER_WORDS.get(head, head)
+    keyword = KEYWORD_ALIASES.get(head, head)
     if keyword not in KEYWORDS:
         return None
     parser = Parser(_tables(), keyword)

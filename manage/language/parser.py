@@ -39,11 +39,11 @@ class Parser:
 
     def accepts(self) -> list[str]:
         """Return the sorted names of exactly the terminals that are valid next."""
-        return sorted(name for name in self.choices() if self._leads_on(name))
+        return sorted(name for name in self.choices() if self._can_accept(name))
 
     def feed(self, token: Token) -> None:
         """Consume the next token. Raises UnexpectedWord."""
-        if not self._leads_on(token.type):
+        if not self._can_accept(token.type):
             raise UnexpectedWord
         self._reduce(token.type)
         self._states.append(self._follow[self._states[-1]][token.type])
@@ -51,14 +51,14 @@ class Parser:
 
     def end(self) -> SyntaxTree:
         """Return the line's syntax tree. Raises UnexpectedWord if the line is incomplete."""
-        if not self._leads_on(END):
+        if not self._can_accept(END):
             raise UnexpectedWord
         self._reduce(END)
         (tree,) = self._found[-1]
         assert isinstance(tree, SyntaxTree)
         return tree
 
-    def _leads_on(self, terminal: str) -> bool:
+    def _can_accept(self, terminal: str) -> bool:
         """Return whether a terminal would be accepted, by simulating the reductions that it triggers."""
         states = self._states[:]
         while (following := self._follow[states[-1]].get(terminal)) is not None and following < 0:

@@ -3,25 +3,25 @@
 import re
 
 _PROMPT = re.compile(r"crm(\([^ ]*|[#>].*)|\[?[\w.\-]+@[\w.\-]+(:.*[#$])?|[\w.\-]+:[~/].*|[$>%]")
-_OTHER_REMARKS = (";", "//", "/*", "<!--")
+_FOREIGN_COMMENTS = (";", "//", "/*", "<!--")
 _OTHER_QUOTES = re.compile("^[\u2018-\u201f\u00ab\u00bb\u2033]|[\u201c-\u201f\u00ab\u00bb\u2033]$|&(quot|apos|#3[49]);")
 
 
-def why_not_first(word: str) -> str:
+def line_start_hint(word: str) -> str:
     """Return an error suffix if a line starts with a prompt or a foreign comment marker, otherwise an empty string."""
-    if begins_other_remark(word):
+    if starts_foreign_comment(word):
         return ": a comment must start with #"
     if _PROMPT.fullmatch(word):
         return ": this looks like a copied prompt; remove it, and any '>' before continuation lines"
     return ""
 
 
-def begins_other_remark(word: str) -> bool:
+def starts_foreign_comment(word: str) -> bool:
     """Return whether a word starts with another language's comment marker, such as `//`."""
-    return word.startswith(_OTHER_REMARKS)
+    return word.startswith(_FOREIGN_COMMENTS)
 
 
-def false_quote(value: str) -> str:
+def typographic_quote(value: str) -> str:
     """Return the typographic quote or HTML quote entity in a value, or an empty string."""
     found = _OTHER_QUOTES.search(value)
     return "" if found is None else found[0]

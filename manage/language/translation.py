@@ -28,7 +28,7 @@ def build(thing: ConfigurationObject, context: Context, previous: Element | None
 
     Raises LanguageError for an unresolved reference.
     """
-    element = parse_xml(thing.text) if isinstance(thing, RawXml) else _KINDS.of(thing).build(thing, context)
+    element = parse_xml(thing.text) if isinstance(thing, RawXml) else _KINDS.for_object(thing).build(thing, context)
     assign_ids(element, previous, element.get("id", ""), context)
     return element
 
@@ -48,4 +48,4 @@ def write(thing: ConfigurationObject, writer: Writer = _AS_IT_IS) -> str:
         return writer.style.keyword("xml") + " " + " \\\n".join(thing.text.rstrip("\n").split("\n"))
     if isinstance(thing, Monitor):
         return f"{writer.head('monitor', thing.id)} {thing.interval}" + (f":{thing.timeout}" if thing.timeout else "")
-    return " \\\n\t".join(_KINDS.of(thing).write(writer, thing))
+    return " \\\n\t".join(_KINDS.for_object(thing).write(writer, thing))

@@ -19,7 +19,7 @@ from manage.actions.inspection import inspect_node
 from manage.replication.instances import REDIS, Instance, running_instances
 from manage.replication.redis import RedisQuery, RedisState
 from manage.replication.replicas import Reading, Replica, judge_replicas
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
@@ -33,7 +33,7 @@ def check_replication(document: Document, *, is_live: bool) -> list[Replica]:
     return judge_replicas(instances, _read_all(document, instances) if is_live else ())
 
 
-def take_readings(document: Document) -> tuple[Reading, ...]:
+def query_instances(document: Document) -> tuple[Reading, ...]:
     """Query every Redis instance of the running cluster. Raises CibError."""
     has_redis = document.root.find(f"configuration/resources//*[@type='{REDIS}']") is not None
     return _read_all(document, _instances(document)) if has_redis else ()
@@ -42,7 +42,7 @@ def take_readings(document: Document) -> tuple[Reading, ...]:
 def _instances(document: Document) -> list[Instance]:
     if not document.root.xpath("configuration/resources/*[self::clone or self::master or self::bundle]"):
         return []
-    state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
+    state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
     return list(running_instances(read_cluster(state, int(time.time()))))
 
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable
 from datetime import tzinfo
 
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from manage.history.log_entry import LogEntry
 from manage.history.times import show_time
 
@@ -35,7 +35,7 @@ _ORDER = (
 )  # fmt: skip
 
 
-class Findings:
+class LogAnalysis:
     """Collects notable log entries by category. Only the entries that will be displayed are kept in memory."""
 
     def __init__(self, zone: tzinfo, looked_for: str = "") -> None:
@@ -95,7 +95,7 @@ class Findings:
     def _end_split(self, at: float, remark: str) -> None:
         if self._split is not None:
             began, sides = self._split
-            how_long = remark or f"for {in_words(at - began)}"
+            how_long = remark or f"for {human_duration(at - began)}"
             self._add("Network partitions", f"{show_time(began, self._zone)} {sides}: {how_long}", "")
             self._split = None
 

@@ -42,20 +42,20 @@ def adapt(part: Path, nodes: Collection[str]) -> None:
     for ours, theirs in _ALSO_NAMED.items():
         if (part / ours).is_file():
             shutil.copyfile(part / ours, part / theirs)
-    _name_followed_release(part / "cib.xml")
+    _prefix_dc_version(part / "cib.xml")
     (part / ("RUNNING" if (part / "crm_mon.txt").exists() else "STOPPED")).touch()
     log, new = part / LOG_NAMES[0], part / ".log"
     if not log.is_file():
         return
     zone = local_zone((part / ZONE_FILE).read_text(encoding="utf-8").strip())
-    wording = _Wording(entries_between(log, part.name, 0, inf, zone), nodes)
+    wording = _PacemakerKeywords(entries_between(log, part.name, 0, inf, zone), nodes)
     with new.open("w", encoding="utf-8") as file:
         for entry in entries_between(log, part.name, 0, inf, zone):
-            file.write(f"{_line(entry, ' '.join(wording.of(entry)), zone)}\n")
+            file.write(f"{_line(entry, ' '.join(wording.for_entry(entry)), zone)}\n")
     new.replace(log)
 
 
-def _name_followed_release(cib: Path) -> None:
+def _prefix_dc_version(cib: Path) -> None:
     """Prefix dc-version with the compatible Pacemaker release. crmsh remembers this version for the whole session.
 
     Below 1.1.11, its commits would replace the entire CIB.
@@ -73,7 +73,7 @@ def _line(entry: LogEntry, words: str, zone: tzinfo) -> str:
     return f"{datetime.fromtimestamp(entry.at, zone):%Y-%m-%dT%H:%M:%S} {entry.node} {line}"
 
 
-class _Wording:
+class _PacemakerKeywords:
     """Generates the Pacemaker keywords by which crmsh classifies a log line."""
 
     def __init__(self, entries: Iterable[LogEntry], nodes: Collection[str]) -> None:
@@ -85,7 +85,7 @@ class _Wording:
             if entry.event == "pengine.input":
                 self._inputs[entry.fields.get("transition", "")] = f"{INPUTS}/{entry.fields.get('file', '')}"
 
-    def of(self, entry: LogEntry) -> Iterator[str]:
+    def for_entry(self, entry: LogEntry) -> Iterator[str]:
         number, order = entry.fields.get("transition", ""), entry.operation
         if entry.event == "transition.begins" and number in self._inputs:
             self._actions[number] = entry.number("actions")

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import BinaryIO
 
 from ipc import exit_codes
-from manage.actions.other_nodes import NoWay, over_ssh, through_cluster
-from manage.ground.durations import in_words
+from manage.actions.other_nodes import ClusterTransportUnavailable, over_ssh, through_cluster
+from manage.ground.durations import human_duration
 from manage.ground.failure import Failure
 from manage.history.source import unpack
 from manage.report.request import ReportRequest
@@ -25,14 +25,14 @@ NODE_S_MAX = 600
 
 
 @contextmanager
-def told_about(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
+def report_progress(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
     """On exit, report the number and size of the files collected in `part`, and the elapsed time."""
     began = time.monotonic()
     yield
     files = [path for path in part.rglob("*") if path.is_file()]
     if files:
         size = sum(path.stat().st_size for path in files) / 1024
-        tell(f"{part.name}: {len(files)} files, {size:.0f} KiB, in {in_words(time.monotonic() - began)}")
+        tell(f"{part.name}: {len(files)} files, {size:.0f} KiB, in {human_duration(time.monotonic() - began)}")
 
 
 def fetch(nodes: list[str], into: Path, request: ReportRequest, tell: Callable[[str], None]) -> list[str]:
@@ -41,7 +41,7 @@ def fetch(nodes: list[str], into: Path, request: ReportRequest, tell: Callable[[
         return []
 
     def fetch_one(node: str) -> list[str]:
-        with told_about(into / node, tell):
+        with report_progress(into / node, tell):
             return _fetch(node, into, request)
 
     with ThreadPoolExecutor(max_workers=8) as pool:
@@ -57,7 +57,7 @@ def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
         with packed.open("wb") as file:
             code, said = _stream(node, request, file)
         if code == 0:
-            return [f"{node}: {problem}" for problem in _take_in(packed, into / node)]
+            return [f"{node}: {problem}" for problem in _unpack_node_archive(packed, into / node)]
         why = (said.strip().splitlines() or [f"the command exited with status {code}"])[-1]
     except subprocess.TimeoutExpired:
         why = f"timed out after {NODE_S_MAX} s"
@@ -77,7 +77,7 @@ def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str
     Always use ssh if the request specifies a user or ssh options.
     """
     if not request.user and not request.ssh_options:
-        with suppress(NoWay):
+        with suppress(ClusterTransportUnavailable):
             ran = through_cluster(node, _command(request), NODE_S_MAX, b"", file)
             return ran.code, ran.err
     done = subprocess.run(
@@ -87,7 +87,7 @@ def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str
     return done.returncode, done.stderr.decode(errors="replace")
 
 
-def _take_in(packed: Path, part: Path) -> list[str]:
+def _unpack_node_archive(packed: Path, part: Path) -> list[str]:
     """Unpack a node's archive into the directory `part`, and return the problems that the node reported."""
     with tempfile.TemporaryDirectory(dir=part.parent, prefix=".part-") as place:
         unpack(packed, Path(place))

@@ -9,7 +9,7 @@ from cib.errors import CibError
 from cib.schema import validate_root
 from cib.tree.places import located
 from cib.tree.xml import Element, add_element, parse_cib
-from cib.upgrade.present_form import in_present_form
+from cib.upgrade.present_form import upgrade_with_status
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
@@ -39,7 +39,7 @@ def read_document(name: str, data: bytes) -> tuple[Element, list[str]]:
         raise Failure(exit_codes.CONFIG, f"{name} is not a valid configuration", tuple(sentences))
     warnings = [_NO_VALIDATION] if root.get("validate-with") == "none" else []
     try:
-        root, changes = in_present_form(root)
+        root, changes = upgrade_with_status(root)
     except CibError as error:
         raise Failure(error.rc, f"{name}: {error.text}", error.details) from None
     warnings += [report.sentence() for report in changes]

@@ -13,14 +13,14 @@ from ipc import exit_codes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.remedy import Remedy
-from manage.simulation.explanation_words import TASKS, cause, contribution, relation, remedy, why
+from manage.simulation.explanation_words import TASKS, cause, contribution, describe_action_reason, relation, remedy
 from pengine.explain import resource as engine
 from pengine.explain.values import ActionView, ActionWait, Explanation, NodeScore, PartView, Reason
 from pengine.run.working import Cluster
 
 _FAILURES = frozenset({"migration-threshold", "failed-there", "not-installed", "hard-error", "stop-failure"})
 """The reason types that a resource cleanup removes."""
-_OF_RECORDS = _FAILURES | {"masked-probe-failure"}
+_HISTORY_REASONS = _FAILURES | {"masked-probe-failure"}
 _UNCLEAN = ("unclean", "unclean-fenced")
 
 _VERDICTS = {
@@ -55,7 +55,7 @@ def explain(cluster: Cluster, name: str, node: str) -> list[str]:
 def text_lines(explanation: Explanation) -> list[str]:
     """Return the lines of an explanation."""
     if explanation.node is not None:
-        return _about_node(explanation)
+        return _single_node_lines(explanation)
     lines: list[str] = []
     if len(explanation.parts) == 1 and not explanation.actions:
         return _part_lines(explanation.parts[0])
@@ -83,7 +83,7 @@ def _summary(explanation: Explanation) -> str:
         places.setdefault(target, []).append(part.id + role)
     decisive = explanation.decisive_part
     if not places:
-        return f"{explanation.id} is stopped because {because(decisive)}"
+        return f"{explanation.id} is stopped because {describe_causes(decisive)}"
     where = "; ".join(f"{node}: {', '.join(names)}" for node, names in places.items())
     text = f"{explanation.id} is placed on {where}"
     if missing:
@@ -109,14 +109,14 @@ def _headline(part: PartView) -> str:
     reason = part.promotion if part.verdict in ("promotes", "demotes") else None
     if reason is not None:
         return f"{sentence} because {cause(reason, part.id)}"
-    return f"{sentence} because {because(part)}"
+    return f"{sentence} because {describe_causes(part)}"
 
 
-def because(part: PartView) -> str:
+def describe_causes(part: PartView) -> str:
     if not part.causes:
         return "nothing prevents it"
     if part.causes[0].kind == "no-usable-node":
-        described = node_by_node(part.causes[1:], part.id)
+        described = describe_by_node(part.causes[1:], part.id)
         return f"no node can run it: {described}" if described else "there is no node that could run it"
     lead, rest = part.causes[0], part.causes[1:]
     text = cause(lead, part.id)
@@ -125,16 +125,16 @@ def because(part: PartView) -> str:
     return "; ".join([text, *(cause(reason, part.id) for reason in rest)])
 
 
-def node_by_node(reasons: list[Reason], identifier: str) -> str:
+def describe_by_node(reasons: list[Reason], identifier: str) -> str:
     """Return the reasons that exclude a resource from each node, joined by semicolons."""
-    return "; ".join(_on_node(reason, identifier) for reason in _together(reasons))
+    return "; ".join(_on_node(reason, identifier) for reason in _merge_across_nodes(reasons))
 
 
-def _together(reasons: list[Reason]) -> list[Reason]:
+def _merge_across_nodes(reasons: list[Reason]) -> list[Reason]:
     """Merge identical failures on several nodes into one reason that lists those nodes."""
     found: dict[bytes, Reason] = {}
     for reason in reasons:
-        key = encode(replace(reason, node="") if reason.kind in _OF_RECORDS else reason)
+        key = encode(replace(reason, node="") if reason.kind in _HISTORY_REASONS else reason)
         known = found.get(key)
         found[key] = reason if known is None else replace(reason, node=f"{known.node}, {reason.node}")
     return list(found.values())
@@ -165,12 +165,12 @@ def _anywhere(reasons: list[Reason]) -> list[Reason]:
     """Drop the node from failures that occurred on several nodes, so that one cleanup command covers them all."""
     several = {reason.kind for reason in reasons if sum(other.kind == reason.kind for other in reasons) > 1}
     return [
-        replace(reason, node="") if reason.kind in several and reason.kind in _OF_RECORDS else reason
+        replace(reason, node="") if reason.kind in several and reason.kind in _HISTORY_REASONS else reason
         for reason in reasons
     ]
 
 
-def ways_out(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
+def remedies_for(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
     """Return the remedies that would let a resource run, on any node or on the node that was explained."""
     reasons = _reasons_on_node(part) if on_one_node else _anywhere(part.causes)
     described = dict.fromkeys(remedy(reason, part.id) for reason in reasons)
@@ -182,13 +182,13 @@ def _remedies(reasons: list[Reason], identifier: str, indent: str) -> list[str]:
     return [f"{indent}To change it: {found}" for found in described if found is not None]
 
 
-def _once(reasons: list[Reason]) -> list[Reason]:
+def _without_duplicates(reasons: list[Reason]) -> list[Reason]:
     """Drop failure reasons that duplicate a more detailed one. A failed operation can have two history entries."""
     detailed = {(each.kind, each.subject) for each in reasons if each.detail}
     return [
         each
         for each in reasons
-        if each.detail or each.kind not in _OF_RECORDS or (each.kind, each.subject) not in detailed
+        if each.detail or each.kind not in _HISTORY_REASONS or (each.kind, each.subject) not in detailed
     ]
 
 
@@ -197,7 +197,7 @@ def _node_lines(view: NodeScore, identifier: str) -> list[str]:
     marks = [word for word, holds in (("chosen", view.chosen), ("current node", view.current)) if holds]
     title = f"  {view.node}: {score}" + (f" ({', '.join(marks)})" if marks else "")
     lines = [title]
-    for reason in _once(view.obstacles):
+    for reason in _without_duplicates(view.obstacles):
         lines.append(f"    Not usable: {cause(reason, identifier)}")
         lines += _remedies([reason], identifier, "      ")
     if view.against is not None:
@@ -214,7 +214,7 @@ def _action_lines(action: ActionView, identifier: str) -> list[str]:
         lines = [f"  Blocked: {title}"]
         lines += [f"    because {cause(reason, identifier)}" for reason in action.impossible]
         return lines + _remedies(action.impossible, identifier, "      ")
-    lines = [f"  Planned: {title}", f"    because {why(action.why, identifier)}"]
+    lines = [f"  Planned: {title}", f"    because {describe_action_reason(action.why, identifier)}"]
     return lines + [f"    after {_wait_text(wait)}" for wait in action.waits]
 
 
@@ -235,7 +235,7 @@ def _action_name(task: str, resource: str | None, node: str | None, interval_ms:
     return f"{name} of {resource}{every}" + (f" on {node}" if node is not None else "")
 
 
-def _about_node(explanation: Explanation) -> list[str]:
+def _single_node_lines(explanation: Explanation) -> list[str]:
     """Return the lines that explain why a resource does or does not run on one node."""
     node = explanation.node
     lines: list[str] = []
@@ -268,5 +268,5 @@ def _node_answer(part: PartView, view: NodeScore) -> str:
     is_there = "will not stay" if view.current else "is not"
     reasons = view.obstacles or ([view.against] if view.against is not None else [])
     if not reasons:
-        return f"{part.id} {is_there} on {view.node} because {because(part)}."
+        return f"{part.id} {is_there} on {view.node} because {describe_causes(part)}."
     return f"{part.id} {is_there} on {view.node} because {'; '.join(cause(reason, part.id) for reason in reasons)}."

@@ -397,7 +397,7 @@ def contribution(source: str, constraint: str, amount: str) -> str:
     return f"{amount if amount.startswith('-') else '+' + amount} {words}"
 
 
-def why(reason: Reason, identifier: str) -> str:
+def describe_action_reason(reason: Reason, identifier: str) -> str:
     """Describe why an action was scheduled."""
     if reason.kind in _ACTIONS:
         return _fill(_ACTIONS[reason.kind], reason, identifier)

@@ -122,7 +122,7 @@ class _Injector:
         state = self._status.node_state(*self._nodes[name.lower()])
         self._status.update(state, {**_NODE_STATES[modification.action], "crm-debug-origin": ORIGIN})
         if modification.action == OFFLINE:
-            self._status.forget(state)
+            self._status.clear_node(state)
 
     def _add_node(self, name: str) -> None:
         add_element(self._section("nodes"), "node", id=name, uname=name)

@@ -13,7 +13,7 @@ from manage.simulation.injection import inject
 from manage.simulation.modifications import FAILING, Injections, NodeModified, ResultInjected
 from manage.simulation.plans import plan
 from manage.simulation.summary import ResourceChange, TransitionSummary, summarize
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
@@ -35,10 +35,10 @@ def loss_of(data: bytes, node: str) -> Loss:
     as_run = is_of_pacekeeper(root)
 
     def cluster() -> Cluster:
-        return read_cluster(unpack_element(root, zone_here(), as_run=as_run), int(time.time()), sanitized=True)
+        return read_cluster(unpack_element(root, process_zone(), as_run=as_run), int(time.time()), sanitized=True)
 
     before = cluster()
-    lost = losing(before, node)
+    lost = node_loss_injections(before, node)
     inject(root, before, lost)
     after = cluster()
     decide(after)
@@ -47,7 +47,7 @@ def loss_of(data: bytes, node: str) -> Loss:
     return Loss([plan(change) for change in changes], list(_unwanted(summary, changes, node, quorate=not lost.quorum)))
 
 
-def losing(cluster: Cluster, node: str) -> Injections:
+def node_loss_injections(cluster: Cluster, node: str) -> Injections:
     """Return the injections that simulate a node's failure, including any resulting loss of quorum."""
     lost = Injections()
     found = cluster.node_by_name.get(node.lower())

@@ -10,8 +10,8 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.ground.packing import read_file
 from manage.simulation.document import read_document
-from pengine.collector import paused_collector
-from pengine.local_zone import zone_here
+from pengine.collector import paused_gc
+from pengine.local_zone import process_zone
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
@@ -35,8 +35,8 @@ def _measured(path: str, repeat: int) -> tuple[str, float]:
     now = int(time.time())
     begin = time.process_time()
     for _ in range(repeat):
-        with paused_collector():
-            cluster = read_cluster(unpack_element(root, zone_here()), now, sanitized=True)
+        with paused_gc():
+            cluster = read_cluster(unpack_element(root, process_zone()), now, sanitized=True)
             decide(cluster)
             build_graph(cluster)
         gc.collect(0)  # The command disables automatic garbage collection.

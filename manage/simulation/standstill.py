@@ -7,12 +7,12 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from manage.ground.remedy import Remedy
-from manage.simulation.explanation import because, node_by_node, ways_out
+from manage.simulation.explanation import describe_by_node, describe_causes, remedies_for
 from pengine.explain.resource import NothingToExplain, explain
 from pengine.explain.values import FAILURE_KINDS, PartView
 from pengine.run.working import Cluster, Resource
 
-_OF_ANOTHER = frozenset({"blocked-by", "no-node", "no-partner", "with-nowhere", "with-nowhere-role"})
+_DEPENDENCY_REASONS = frozenset({"blocked-by", "no-node", "no-partner", "with-nowhere", "with-nowhere-role"})
 """The reason types whose subject is a resource that the explained resource depends on."""
 
 
@@ -20,7 +20,7 @@ PLANNED = "planned"
 """The reason type for a resource whose start is scheduled but has not run yet."""
 
 
-class Standstill(Struct, frozen=True):
+class InactiveReason(Struct, frozen=True):
     """The reason why a resource is not running, with a remedy."""
 
     text: str
@@ -32,7 +32,7 @@ class Standstill(Struct, frozen=True):
     """The ID of another queried resource that blocks this one, if any."""
 
 
-def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]:
+def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, InactiveReason]:
     """Return why each named resource is not running. The scheduler must already have built the transition graph."""
     views: dict[str, PartView] = {}
     for name in names:
@@ -46,17 +46,17 @@ def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]
     found = {}
     for name, part in views.items():
         if part.verdict == "starts":
-            found[name] = Standstill(f"it is scheduled to start on {part.target}", None, PLANNED)
+            found[name] = InactiveReason(f"it is scheduled to start on {part.target}", None, PLANNED)
             continue
-        ways = ways_out(part)
+        ways = remedies_for(part)
         kind = (part.failure or part.causes[-1]).kind if part.causes else ""
         causes = part.causes
         if causes and causes[0].kind == "no-usable-node":  # a failure is more relevant than an intended ban
-            text = node_by_node(sorted(causes[1:], key=lambda each: each.kind not in FAILURE_KINDS), part.id)
+            text = describe_by_node(sorted(causes[1:], key=lambda each: each.kind not in FAILURE_KINDS), part.id)
         else:
             text = ""
-        behind = _behind(name, part, views, parts_of)
-        found[name] = Standstill(text or because(part), ways[0] if len(ways) == 1 else None, kind, behind)
+        behind = _blocking_resource(name, part, views, parts_of)
+        found[name] = InactiveReason(text or describe_causes(part), ways[0] if len(ways) == 1 else None, kind, behind)
     return found
 
 
@@ -64,9 +64,9 @@ def _ids(resource: Resource) -> list[str]:
     return [resource.id, *(name for child in resource.children for name in _ids(child))]
 
 
-def _behind(name: str, part: PartView, asked: Iterable[str], parts_of: dict[str, list[str]]) -> str:
+def _blocking_resource(name: str, part: PartView, asked: Iterable[str], parts_of: dict[str, list[str]]) -> str:
     for reason in reversed(part.causes):
-        if reason.kind not in _OF_ANOTHER:
+        if reason.kind not in _DEPENDENCY_REASONS:
             continue
         for other in parts_of.get(reason.subject, [reason.subject]):
             if other != name and other in asked:

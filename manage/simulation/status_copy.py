@@ -9,12 +9,12 @@ from cib.tree.xml import Element, children, clone, to_line
 from manage.simulation.document import read_document
 from manage.simulation.injection import inject
 from manage.simulation.modifications import Injections
-from manage.simulation.node_loss import losing
+from manage.simulation.node_loss import node_loss_injections
 from manage.simulation.plans import PlannedStep, planned_steps
 from manage.simulation.status_document import write_changes
 from manage.simulation.summary import summarize
-from pengine.collector import paused_collector
-from pengine.local_zone import zone_here
+from pengine.collector import paused_gc
+from pengine.local_zone import process_zone
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.simulation.carry_out import simulate
@@ -34,14 +34,14 @@ class StatusCopy:
 
     def cluster(self) -> Cluster:
         """Return the scheduler's model of this copy, before any placement."""
-        state = unpack_element(self._root, zone_here(), as_run=is_of_pacekeeper(self._root))
+        state = unpack_element(self._root, process_zone(), as_run=is_of_pacekeeper(self._root))
         return read_cluster(state, int(time.time()), sanitized=True)
 
     def change(self, injections: Injections, words: str) -> list[str]:
         """Inject events, and return messages for those that failed. Raises Failure for an unknown node."""
-        return self._put_in(self.cluster(), injections, words)
+        return self._inject(self.cluster(), injections, words)
 
-    def _put_in(self, cluster: Cluster, injections: Injections, words: str) -> list[str]:
+    def _inject(self, cluster: Cluster, injections: Injections, words: str) -> list[str]:
         done, problems = inject(self._root, cluster, injections)
         if done or injections.quorum:
             self.changes.append(words)
@@ -50,12 +50,12 @@ class StatusCopy:
     def lose(self, node: str) -> None:
         """Simulate the failure of a node. Raises Failure for an unknown node."""
         cluster = self.cluster()
-        self._put_in(cluster, losing(cluster, node), f"node {node} unclean")
+        self._inject(cluster, node_loss_injections(cluster, node), f"node {node} unclean")
 
-    def carry_out(self) -> list[PlannedStep]:
+    def run_transition(self) -> list[PlannedStep]:
         """Simulate the next transition on this copy, and return its steps."""
         cluster = self.cluster()
-        with paused_collector():
+        with paused_gc():
             decide(cluster)
             graph = build_graph(cluster)
             done = planned_steps(summarize(cluster))
@@ -72,7 +72,7 @@ class StatusCopy:
         """The serialised CIB, with the simulated status and the original configuration."""
         return to_line(self._root).encode()
 
-    def under(self, cib: Element) -> bytes:
+    def combined_with(self, cib: Element) -> bytes:
         """Return `cib` serialised with this copy's status and quorum instead of its own."""
         changed = clone(cib)
         for child in children(changed):

@@ -29,7 +29,7 @@ def write_changes(root: Element, changes: list[Change]) -> None:
         elif isinstance(change, NodeDown):
             state = status.node_state(change.node_name, change.node_id)
             status.update(state, {**DOWN, "crm-debug-origin": ORIGIN})
-            status.forget(state)
+            status.clear_node(state)
 
 
 class StatusDocument:
@@ -58,7 +58,7 @@ class StatusDocument:
         if set_values(element, values):
             self.count()
 
-    def forget(self, state: Element) -> None:
+    def clear_node(self, state: Element) -> None:
         """Remove the history and the transient attributes of a node."""
         for tag in ("lrm", "transient_attributes"):
             found = state.findall(tag)

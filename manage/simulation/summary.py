@@ -144,7 +144,7 @@ def _fencing(action: Action, node: Node) -> NodeChange:
 
 def _collect(resource: Resource, changes: list[ResourceChange]) -> None:
     """Append the changes of a resource and its descendants."""
-    if resource.work.resting:
+    if resource.work.settled:
         return
     if resource.kind != PRIMITIVE:
         children = list(resource.children)
@@ -210,9 +210,9 @@ class _Change:
         return next(iter(find_actions(self._resource, key, node)), None)
 
     def _add(self, change: str, source: Action | None, reason: Action | None = None) -> None:
-        self._tell(change, self._current, self._following, source, reason or source)
+        self._append(change, self._current, self._following, source, reason or source)
 
-    def _tell(
+    def _append(
         self, change: str, origin: Node | None, destination: Node | None, source: Action | None, reason: Action | None
     ) -> None:
         """Append a change. The action `source` determines whether it is blocked, and `reason` supplies its cause."""
@@ -239,7 +239,7 @@ class _Change:
         elif start is None or start.flags & OPTIONAL:
             self._write_repromote()
         elif not start.flags & RUNNABLE:
-            self._tell(
+            self._append(
                 "Stop",
                 self._current,
                 None,
@@ -249,7 +249,7 @@ class _Change:
         elif self._moving():
             self._add("Recover" if resource.found.failed else "Move", stop)
         elif resource.found.failed:
-            self._tell("Recover", self._current, None, stop, stop)
+            self._append("Recover", self._current, None, stop, stop)
         else:
             self._add("Restart", start)
 
@@ -285,4 +285,4 @@ class _Change:
             if stop is None:
                 continue
             reason = stop if stop.reason is not None or start is None else start
-            self._tell("Stop", node, None, stop, reason)
+            self._append("Stop", node, None, stop, reason)

@@ -19,7 +19,7 @@ from manage.status.model import ClusterStatus
 from manage.status.node_text import node_blocks
 from manage.status.options import ShowOptions
 from manage.status.resource_text import resource_blocks
-from pengine.run.printed_text import FreeCapacity, Notice, Use
+from pengine.run.printed_text import CapacityUse, FreeCapacity, Notice
 from pengine.run.score_rows import lines_of
 from pengine.run.working import Cluster
 from pengine.scheduler import score_text
@@ -30,7 +30,7 @@ from pengine.simulation.events import (
     NodeFenced,
     PseudoActionDone,
     ResourceActionDone,
-    ResultPretended,
+    ResultOverridden,
 )
 
 _BULLET = "  * "
@@ -143,7 +143,7 @@ def event_lines(events: list[Event]) -> list[str]:
     """Return a line for each step of a simulated transition."""
     lines = []
     for event in events:
-        if isinstance(event, ResultPretended):
+        if isinstance(event, ResultOverridden):
             lines.append(f"Pretending action {event.action_id} failed with rc={event.rc}")
         else:
             lines.append(_BULLET + _event_text(event))
@@ -180,7 +180,7 @@ def _modification(item: Modification) -> str:
     return texts.get(item.action, f"Failing node {item.node}")
 
 
-def _amounts_text(entry: FreeCapacity | Use) -> str:
+def _amounts_text(entry: FreeCapacity | CapacityUse) -> str:
     amounts = "".join(f" {name}={value}" for name, value in sorted(entry.amounts.items()))
     if isinstance(entry, FreeCapacity):
         return f"{entry.comment}: {entry.node} capacity:{amounts}"

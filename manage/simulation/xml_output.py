@@ -8,7 +8,7 @@ from manage.simulation.details import Details
 from manage.simulation.modifications import Injections, Modification, NodeModified, ResultInjected, TicketModified
 from manage.simulation.summary import ResourceChange, TransitionSummary
 from manage.status.model import ClusterStatus
-from pengine.run.printed_text import FreeCapacity, Use
+from pengine.run.printed_text import CapacityUse, FreeCapacity
 from pengine.run.score_rows import lines_of
 from pengine.run.working import Cluster
 from pengine.simulation.events import (
@@ -63,7 +63,7 @@ class XmlWriter:
                 for line in lines_of(cluster.score_rows[position:before], cluster.nodes):
                     _score(tag, *line)
             position = before
-            if utilization and isinstance(entry, FreeCapacity | Use):
+            if utilization and isinstance(entry, FreeCapacity | CapacityUse):
                 _amounts(tag, entry)
 
     def summary(self, summary: TransitionSummary) -> None:
@@ -109,7 +109,7 @@ def _score(tag: XmlTag, function: str, resource: str, node: str | None, score: i
         tag.add("node_weight", function=function, node=node, score=format_score(score), id=resource)
 
 
-def _amounts(tag: XmlTag, entry: FreeCapacity | Use) -> None:
+def _amounts(tag: XmlTag, entry: FreeCapacity | CapacityUse) -> None:
     if isinstance(entry, FreeCapacity):
         below = tag.add("capacity", node=entry.node, comment=entry.comment)
     else:

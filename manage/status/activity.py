@@ -32,13 +32,13 @@ def node_is_online(cib: Element, name: str) -> bool:
     return False
 
 
-def status_about(document: Document, resources: Collection[str]) -> ClusterStatus:
+def partial_status(document: Document, resources: Collection[str]) -> ClusterStatus:
     """Return a status that is accurate only for `resources` and the other members of their groups and clones.
 
     Skipping unrelated resources saves most of the work in a large cluster. Raises cib.errors.CibError.
     """
     status = _status(document.root)
-    if status is None or _HAVE_OTHERS_A_SAY(document.root):
+    if status is None or _HAS_REMOTE_NODES(document.root):
         return read_status(document)
     names = {base_name(name) for name in resources}
     cib = without_status(document.root)
@@ -49,8 +49,8 @@ def status_about(document: Document, resources: Collection[str]) -> ClusterStatu
             names |= inside
         elif inside:
             unrelated.append(whole)
-    if not _ARE_OTHERS_MEANT(cib):
-        needed = set(_NEEDED_BY_ALL(cib))
+    if not _HAS_ID_REFS(cib):
+        needed = set(_POSSIBLE_FENCE_DEVICES(cib))
         for each in (*unrelated, *cib.iterfind("configuration/constraints/*"), *cib.iterfind("configuration/tags/*")):
             if each not in needed and (parent := each.getparent()) is not None:
                 parent.remove(each)
@@ -58,13 +58,15 @@ def status_about(document: Document, resources: Collection[str]) -> ClusterStatu
     return read_status(Document(cib))
 
 
-_HAVE_OTHERS_A_SAY = finder(
+_HAS_REMOTE_NODES = finder(
     "status/node_state[@remote_node] | configuration/resources/bundle | configuration/resources//*[@type='remote']"
     " | configuration/resources//nvpair[@name='remote-node']"
 )
 """Finds remote, guest and bundle nodes, whose state depends on the operation history of other resources."""
-_ARE_OTHERS_MEANT = finder("configuration//*[@id-ref]")
-_NEEDED_BY_ALL = finder("configuration/resources/*[descendant-or-self::primitive[@class='stonith' or @template]]")
+_HAS_ID_REFS = finder("configuration//*[@id-ref]")
+_POSSIBLE_FENCE_DEVICES = finder(
+    "configuration/resources/*[descendant-or-self::primitive[@class='stonith' or @template]]"
+)
 """Finds the resources that may be fencing devices."""
 
 
@@ -82,7 +84,7 @@ def active_among(cib: Element, resources: list[str]) -> list[str]:
     if not _has_history(cib):
         return []
     active: set[str] = set()
-    pending = list(status_about(Document(cib), resources).resources)
+    pending = list(partial_status(Document(cib), resources).resources)
     while pending:
         view = pending.pop()
         pending += view.children
@@ -101,7 +103,7 @@ def active_nodes(cib: Element, resource: str) -> list[str]:
     if not _has_history(cib):
         return []
     found = []
-    pending = list(status_about(Document(cib), [resource]).resources)
+    pending = list(partial_status(Document(cib), [resource]).resources)
     while pending:
         view = pending.pop(0)
         if resource in (view.id, view.full_id):

@@ -23,7 +23,7 @@ class Block(Struct):
     """Show the title even without items."""
 
 
-def when(seconds: int) -> str:
+def format_timestamp(seconds: int) -> str:
     """Format seconds since the epoch as local time, in the style of crm_mon."""
     return time.strftime("%a %b %e %H:%M:%S %Y", time.localtime(seconds))
 

@@ -25,24 +25,24 @@ _UNNAMED_OPTION = "an option"
 _ROLES = {"stopped": "stop of {}", "started": "start of {}", "promoted": "promotion of {}"}
 _NAMED = frozenset({"primitive", "group", "clone", "master", "bundle", "template", "node"})
 """The object types that labels name. A change inside such an object is reported as a change of the object."""
-_OF_MOVES = re.compile(r"cli-(?:ban|prefer)-(?P<resource>.+?)(?:-on-.+)?$")
+_MOVE_CONSTRAINT = re.compile(r"cli-(?:ban|prefer)-(?P<resource>.+?)(?:-on-.+)?$")
 _ID_OF_SWITCH = re.compile(rf".*-(?P<name>{'|'.join([*_SWITCHES, 'target-role'])})$")
 
 Steps = list[tuple[str, str | None]]
 
 
-def deeds(patch: Patch, nodes: Document) -> list[str]:
+def change_labels(patch: Patch, nodes: Document) -> list[str]:
     """Return one label for each configuration change in a patch. `nodes` is used only to look up node names."""
-    told = (_words(change, nodes) for change in patch.changes if touches_configuration(change))
+    told = (_label(change, nodes) for change in patch.changes if touches_configuration(change))
     return list(dict.fromkeys(words for words in told if words))
 
 
-def switched_on(attribute: str, about: str = "") -> str:
+def label_for_enabling(attribute: str, about: str = "") -> str:
     """Return the label of the change that enables standby or maintenance for an object."""
     return _SWITCHES[attribute][0].format(about)
 
 
-def may_undo(deed: str) -> set[str]:
+def labels_that_may_undo(deed: str) -> set[str]:
     """Return the labels of changes that revert the change labelled `deed`, or are too vague to rule that out."""
     for begins, ends in _SWITCHES.values():
         prefix, _, suffix = begins.partition("{}")
@@ -54,13 +54,13 @@ def may_undo(deed: str) -> set[str]:
     return set()
 
 
-def _words(change: Change, nodes: Document) -> str:
+def _label(change: Change, nodes: Document) -> str:
     steps, name, value = _attribute_of(change)
     if len(steps) < 4:
         return ""  # Only a section was created, to hold a later change.
     about = _object_of(steps, nodes)
     is_whole = steps[-1][1] == about
-    if moved := _OF_MOVES.match(about):
+    if moved := _MOVE_CONSTRAINT.match(about):
         return f"{'end of a ' if isinstance(change, Delete) else ''}move of {moved['resource']}"
     if name == "target-role":
         return _ROLES.get(value.lower() or "started", "role change of {}").format(about)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from manage.ground.durations import in_words
-from manage.status.model import ClusterStatus, FencingView, UnderWayView
+from manage.ground.durations import human_duration
+from manage.status.model import ClusterStatus, FencingView, PendingOperationView
 
 _TASKS = {
     "start": "starting {0}",
@@ -19,15 +19,15 @@ _TASKS = {
 }
 
 
-def sentences(status: ClusterStatus, now: int) -> list[str]:
+def describe_pending(status: ClusterStatus, now: int) -> list[str]:
     """Return a description of each pending operation and fencing action. `now` is in seconds since the epoch."""
     return [*(_operation(each, now) for each in status.under_way), *_fencings(status.fencing, now)]
 
 
-def _operation(operation: UnderWayView, now: int) -> str:
+def _operation(operation: PendingOperationView, now: int) -> str:
     is_probe = operation.task == "monitor" and not operation.interval_ms
     words = _TASKS.get("probe" if is_probe else operation.task, f"{operation.task} of {{0}}")
-    times = [*_since(operation.since, now), f"timeout {in_words(operation.limit_ms // 1000)}"]
+    times = [*_since(operation.since, now), f"timeout {human_duration(operation.limit_ms // 1000)}"]
     doing = words.format(operation.resource, operation.other_node or "another node")
     return f"{operation.node}: {doing} ({', '.join(times)})"
 
@@ -44,4 +44,4 @@ def _fencings(records: list[FencingView], now: int) -> Iterator[str]:
 
 
 def _since(begun: int, now: int) -> list[str]:
-    return [in_words(max(0, now - begun))] if begun else []
+    return [human_duration(max(0, now - begun))] if begun else []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from manage.ground.remedy import Remedy, advise
 from manage.status.model import ClusterStatus, FailureView
 from manage.status.operation_text import failure_line
@@ -38,7 +38,7 @@ class FailureCount(Struct, frozen=True):
         count = "and cannot run on this node (fail count INFINITY)" if self.count >= _INFINITY else _times(self.count)
         text = f"{self.resource} on {self.node}: failed {count}"
         if self.last:
-            text += f", most recently {in_words(max(0, now - self.last))} ago"
+            text += f", most recently {human_duration(max(0, now - self.last))} ago"
         if 0 < self.limit < _INFINITY:
             text += (
                 f"; it will be banned from this node after failing {_times(self.limit)}"
@@ -49,7 +49,7 @@ class FailureCount(Struct, frozen=True):
             return self.remedy.after(text)
         left = self.forgotten - now
         return (
-            (f"{text}; the fail count expires in {in_words(left)}")
+            (f"{text}; the fail count expires in {human_duration(left)}")
             if left > 0
             else f"{text}; the fail count has expired"
         )
@@ -65,11 +65,11 @@ def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = No
             history.threshold,
             history.last_failure,
             history.last_failure + history.timeout_ms // 1000 if history.timeout_ms and history.last_failure else 0,
-            tuple(_of(status, history.resource, node.name)),
+            tuple(_failures_on_node(status, history.resource, node.name)),
         )
         for node, histories in status.history
         for history in histories
-        if history.fail_count > 0 and _is_meant(history.resource, primitives)
+        if history.fail_count > 0 and _is_selected(history.resource, primitives)
     ]
 
 
@@ -84,7 +84,7 @@ def failure_lines(status: ClusterStatus, now: int, primitives: frozenset[str] | 
         lines += [each.line(now), *(f"  {line}" for one in each.failures for line in _with_output(one))]
     told = {(each.resource, each.node) for each in counts}
     for one in status.failures:
-        if (one.resource, one.node) not in told and _is_meant(one.resource, primitives):
+        if (one.resource, one.node) not in told and _is_selected(one.resource, primitives):
             lines += _with_output(one)
     return lines
 
@@ -97,9 +97,9 @@ def _times(count: int) -> str:
     return "once" if count == 1 else f"{count} times"
 
 
-def _is_meant(name: str, primitives: frozenset[str] | None) -> bool:
+def _is_selected(name: str, primitives: frozenset[str] | None) -> bool:
     return primitives is None or name.partition(":")[0] in primitives
 
 
-def _of(status: ClusterStatus, resource: str, node: str) -> list[FailureView]:
+def _failures_on_node(status: ClusterStatus, resource: str, node: str) -> list[FailureView]:
     return [failure for failure in status.failures if (failure.resource, failure.node) == (resource, node)]

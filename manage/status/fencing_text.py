@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from manage.status.blocks import Block, Item, when
+from manage.status.blocks import Block, Item, format_timestamp
 from manage.status.fencing_attempts import Attempts, failed_attempts
 from manage.status.model import ClusterStatus, FencingView
 from manage.status.options import ShowOptions
@@ -29,7 +29,7 @@ def _section_of(state: FencingState) -> str:
 def _attempts_line(attempts: Attempts) -> str:
     """Describe the last failed attempt to fence a node, with the number of attempts."""
     times = len(attempts.failed)
-    since = f" ({times} times since '{when(attempts.failed[-1].when)}')" if times > 1 else ""
+    since = f" ({times} times since '{format_timestamp(attempts.failed[-1].when)}')" if times > 1 else ""
     overcome = " (a later attempt succeeded)" if attempts.overcome else ""
     return f"{fencing_line(attempts.newest)}{since}{overcome}"
 
@@ -44,4 +44,4 @@ def fencing_line(record: FencingView) -> str:
     reason = f" ({record.reason})" if record.reason else ""
     by = f"delegate={record.executed_by}, " if record.executed_by else ""
     done = "completed" if record.state.succeeded else record.state.value
-    return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{when(record.when)}'"
+    return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{format_timestamp(record.when)}'"

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from manage.ground.remedy import Remedy
 from manage.status.service_words import clock
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 WRONG, RISK, UNSEEN, WELL = "wrong", "risk", "?", "well"
 """The check failed, warns, was not run, or passed."""
@@ -82,9 +82,9 @@ class Finding(Struct, frozen=True):
         """Return the finding as one line for the shell."""
         text = self.text
         if self.well_at:
-            text += f" (confirmed at {clock(self.well_at, now, zone_here())} or later)"
+            text += f" (confirmed at {clock(self.well_at, now, process_zone())} or later)"
         elif self.last:
-            text += f", most recently {in_words(max(0, now - self.last))} ago"
+            text += f", most recently {human_duration(max(0, now - self.last))} ago"
         if self.checked_at:
-            text += f" (checked {in_words(max(0, now - self.checked_at))} ago)"
+            text += f" (checked {human_duration(max(0, now - self.checked_at))} ago)"
         return f"{self.level:<5}  {self.remedy.after(text) if self.remedy is not None else text}"

@@ -10,11 +10,11 @@ from cib.patches.patch import Patch
 from cib.tree.xml import serialise
 from pengine.document.state import ClusterState
 from pengine.run.working import Cluster
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument
 
 
-class FollowedDocument:
+class IncrementalState:
     """A CIB and the scheduler state derived from it. Callers must not modify the document directly."""
 
     def __init__(self, data: bytes, zone: tzinfo) -> None:
@@ -23,9 +23,9 @@ class FollowedDocument:
         self._zone = zone
         self._read()
 
-    def take(self, patch: Patch) -> None:
+    def apply_patch(self, patch: Patch) -> None:
         """Apply a patch. Raises cib.errors.CibError, after which the document must be discarded."""
-        self._live.take(patch)
+        self._live.update(patch)
 
     def state(self) -> ClusterState:
         """Return the cluster state as the scheduler reads it. Raises cib.errors.CibError."""
@@ -54,4 +54,4 @@ class FollowedDocument:
     def _read(self) -> None:
         self._as_run = is_of_pacekeeper(self.document.root)
         self._live = LiveDocument(self.document, self._zone, as_run=self._as_run)
-        self._decisions = SuccessiveDecisions()
+        self._decisions = IncrementalScheduler()

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cib.values.reports import Report
 from manage.actions.move_constraints import MoveConstraint
 from manage.ground.remedy import Remedy, advise
-from manage.simulation.standstill import PLANNED, Standstill
+from manage.simulation.standstill import PLANNED, InactiveReason
 from manage.status.checks import by_severity
 from manage.status.fencing_attempts import Attempts, failed_attempts
 from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
@@ -26,10 +26,10 @@ from manage.status.node_findings import (
     about_quorum,
     cut_off_nodes,
 )
-from manage.status.not_running import Idle, idle_resources, listed
+from manage.status.not_running import StoppedResources, listed, stopped_by_cause
 from manage.status.notice_findings import about_notices
 from manage.status.resource_findings import about_failures, about_monitors, about_resources
-from manage.status.service_findings import about_services, about_troubled, without_what_moves
+from manage.status.service_findings import about_services, about_troubled, exclude_recovering
 
 ALL_RUN, FENCED = "all enabled resources are running", "fencing is enabled"
 _PASSED = {
@@ -48,7 +48,7 @@ def findings(
     status: ClusterStatus,
     reports: list[Report],
     leftovers: list[MoveConstraint],
-    why: Mapping[str, Standstill] | None = None,
+    why: Mapping[str, InactiveReason] | None = None,
     live: Sequence[Finding] = (),
     unmonitored: Collection[str] = (),
     disabled_monitors: Collection[str] = (),
@@ -64,7 +64,7 @@ def findings(
     if not status.is_known:
         return _without_dc(status, reports, live)
     attempts, cut_off = _open_attempts(status), cut_off_nodes(status)
-    idle, others = _merge_reports(status, without_what_moves(status, idle_resources(status, why or {})), reports)
+    idle, others = _merge_reports(status, exclude_recovering(status, stopped_by_cause(status, why or {})), reports)
     has_no_device = any(each.kind == "no-fence-device" for each in idle)
     found = [
         *about_nodes(status, attempts, {*cut_off, *_refused(live)}),
@@ -93,7 +93,7 @@ def findings(
     return by_severity([*_passed(status, found, inconclusive), *found])
 
 
-def findings_at_a_glance(status: ClusterStatus, reason: str, live: Sequence[Finding] = ()) -> list[Finding]:
+def findings_from_status(status: ClusterStatus, reason: str, live: Sequence[Finding] = ()) -> list[Finding]:
     """Return the findings that need no configuration. `reason` explains why the other checks were not run."""
     attempts, cut_off = _open_attempts(status), cut_off_nodes(status)
     found = [
@@ -175,13 +175,15 @@ def _about_leftover(leftover: MoveConstraint) -> Finding:
     return replace(finding, text=leftover.text)
 
 
-def _merge_reports(status: ClusterStatus, idle: list[Idle], reports: list[Report]) -> tuple[list[Idle], list[Report]]:
+def _merge_reports(
+    status: ClusterStatus, idle: list[StoppedResources], reports: list[Report]
+) -> tuple[list[StoppedResources], list[Report]]:
     """Return the idle resources, merged with the reports that explain them, and the remaining reports.
 
     Resources in an ordering loop appear as planned, because the scheduler tries to start them in every transition.
     """
     merged: list[Report] = []
-    found: list[Idle] = []
+    found: list[StoppedResources] = []
     for each in idle:
         names = _with_parents(status, each)
         causes = [report for report in reports if _explains(report, names, each)]
@@ -196,12 +198,12 @@ def _merge_reports(status: ClusterStatus, idle: list[Idle], reports: list[Report
     return found, [report for report in reports if report not in merged]
 
 
-def _explains(report: Report, names: frozenset[str], idle: Idle) -> bool:
+def _explains(report: Report, names: frozenset[str], idle: StoppedResources) -> bool:
     if report.code == "constraint.nowhere":
         return report.id in names
     return report.code == "constraint.loop" and idle.kind == PLANNED and not names.isdisjoint(report.resources)
 
 
-def _with_parents(status: ClusterStatus, idle: Idle) -> frozenset[str]:
+def _with_parents(status: ClusterStatus, idle: StoppedResources) -> frozenset[str]:
     parents = {top.id for top in status.resources if any(each.id in idle.names for each in top.primitives())}
     return frozenset(idle.names) | parents

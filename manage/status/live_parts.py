@@ -9,11 +9,11 @@ from crmd.messages import FenceRecord
 from ipc.notice import Topic
 from ipc.version import NAME, VERSION
 from manage.backend import Backend, BackendError
-from manage.status.current_work import sentences
+from manage.status.current_work import describe_pending
 from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 
 
-class LiveParts:
+class ControllerStatus:
     """The controller's notices and its fencing history, newest first."""
 
     __slots__ = ("advice", "fencing", "stack", "topics")
@@ -24,7 +24,7 @@ class LiveParts:
         self.advice, self.fencing, self.stack = advice, fencing, stack
         self.topics = dict(zip(advice, topics, strict=False))
 
-    def complete(self, status: ClusterStatus) -> None:
+    def merge_into(self, status: ClusterStatus) -> None:
         """Add this information to a status that was read from the CIB.
 
         Also fill in a missing stack name and version, which a lone node may not have written to the CIB yet.
@@ -33,14 +33,14 @@ class LiveParts:
         status.topics = status.topics | self.topics
         status.fencing = self.fencing
         status.is_known = bool(status.summary.coordinator.name)
-        status.activity = sentences(status, int(time.time()))
+        status.activity = describe_pending(status, int(time.time()))
         if status.summary.stack == UNKNOWN:
             status.summary.stack = self.stack
         if status.summary.coordinator.version == UNKNOWN:
             status.summary.coordinator.version = VERSION
 
 
-def live_parts(backend: Backend) -> LiveParts | None:
+def query_controller_status(backend: Backend) -> ControllerStatus | None:
     """Query the controller, or return None if the backend is a file. Raises BackendError."""
     if not backend.live:
         return None
@@ -48,7 +48,7 @@ def live_parts(backend: Backend) -> LiveParts | None:
     try:
         state = client.state()
         stack = "corosync" if state.node_ids else NAME
-        return LiveParts(list(state.advice), fencing_views(client.fence_history()), stack, state.topics)
+        return ControllerStatus(list(state.advice), fencing_views(client.fence_history()), stack, state.topics)
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
 

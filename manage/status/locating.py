@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.document import Document
 from cib.values.attribute_names import base_name
-from manage.status.activity import status_about
+from manage.status.activity import partial_status
 from manage.status.model import ResourceView
 
 
@@ -29,7 +29,7 @@ def primitive_names(views: list[ResourceView], name: str) -> frozenset[str]:
 def places_of(data: Document | bytes, name: str) -> list[tuple[str, bool]]:
     """Return (node, is_promoted) for every active instance of a resource."""
     places = []
-    for view in find_views(status_about(Document.of(data), [name]).resources, name):
+    for view in find_views(partial_status(Document.of(data), [name]).resources, name):
         # A container counts as promoted if the resource inside it is promoted.
         replicas = [(each.container, each.inside or each.container) for each in view.children]
         for primitive, acting in replicas if view.kind == "bundle" else ((each, each) for each in view.primitives()):

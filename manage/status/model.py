@@ -334,7 +334,7 @@ class FencingView(Struct):
         return self.state.has_fenced(self.action)
 
 
-class UnderWayView(Struct):
+class PendingOperationView(Struct):
     """A pending operation. `since` is its start time in seconds since the epoch, or 0 if that is unknown."""
 
     node: str
@@ -359,7 +359,7 @@ class ClusterStatus(Struct):
     bans: list[BanView]
     tickets: list[TicketView]
     tags: dict[str, tuple[str, ...]]
-    under_way: list[UnderWayView] = field(default_factory=list)
+    under_way: list[PendingOperationView] = field(default_factory=list)
     activity: list[str] = field(default_factory=list)
     """Descriptions of the operations and fencing actions that are in progress."""
     fencing: list[FencingView] = field(default_factory=list)

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from manage.ground.remedy import Remedy, advise
-from manage.status.change_words import switched_on
+from manage.status.change_words import label_for_enabling
 from manage.status.fencing_attempts import Attempts
 from manage.status.finding import REMEMBERED_S, RISK, UNSEEN, WRONG, Finding
 from manage.status.model import ClusterStatus, FencingView, NodeView
-from manage.status.not_running import Idle, ended, listed, newest_failure
+from manage.status.not_running import StoppedResources, failure_cause, listed, newest_failure
 
 END_MAINTENANCE = advise("When the work is finished, end maintenance mode", "crm maintenance off")
 SHOW_MEMBERSHIP = advise("Check which nodes and links are up", "heartbeat status")
@@ -38,7 +38,7 @@ def cut_off_nodes(status: ClusterStatus) -> list[str]:
     return [each.name for each in status.nodes if each.missing and each.kind == "cluster"]
 
 
-def about_quorum(status: ClusterStatus, idle: list[Idle], cut_off: list[str]) -> Iterator[Finding]:
+def about_quorum(status: ClusterStatus, idle: list[StoppedResources], cut_off: list[str]) -> Iterator[Finding]:
     """Report a missing DC, and a missing quorum with the resources that it stops."""
     if not status.summary.coordinator.name:
         yield Finding.of(
@@ -121,11 +121,14 @@ def _problem(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
         summary = f"{name} is in standby because an operation with on-fail=standby failed"
         return Finding.of(WRONG, "nodes.standby-on-fail", summary, remedy=advice)
     if node.standby:
-        advice, deed = advise("Bring the node online", "crm node online", node.name), switched_on("standby", node.name)
+        advice, deed = (
+            advise("Bring the node online", "crm node online", node.name),
+            label_for_enabling("standby", node.name),
+        )
         return Finding.of(RISK, "nodes.standby", f"{name} is in standby", remedy=advice, deed=deed)
     if node.maintenance:
         advice = advise("When the work is finished, end the maintenance", "crm node ready", node.name)
-        summary, deed = f"{name} is in maintenance", switched_on("maintenance", node.name)
+        summary, deed = f"{name} is in maintenance", label_for_enabling("maintenance", node.name)
         return Finding.of(
             RISK, "nodes.maintenance", summary, "its resources are not monitored or recovered", remedy=advice, deed=deed
         )
@@ -166,7 +169,7 @@ def _offline(node: NodeView, name: str, status: ClusterStatus) -> Finding:
         advice = advise(instruction, "crm cluster start", node.name, on=node.name)
         return Finding.of(WRONG, "nodes.lost", f"{name} is lost", "it stopped sending heartbeats", remedy=advice)
     if node.standby:
-        summary, deed = f"{name} is in standby and was shut down cleanly", switched_on("standby", node.name)
+        summary, deed = f"{name} is in standby and was shut down cleanly", label_for_enabling("standby", node.name)
         return Finding.of(RISK, "nodes.stopped-in-standby", summary, remedy=start, deed=deed)
     return Finding.of(WRONG, "nodes.offline", f"{name} is offline", remedy=start)
 
@@ -185,7 +188,9 @@ def _unconnected(node: NodeView, name: str, status: ClusterStatus) -> Finding | 
     if node.unclean:
         summary = f"{name} is not connected yet"
         return Finding.of(WRONG, "nodes.connecting", summary, is_mending=status.summary.coordinator.quorate)
-    cause = node.absent or _fenced_since_membership(status, node) or (ended(failure) if failure is not None else "")
+    cause = (
+        node.absent or _fenced_since_membership(status, node) or (failure_cause(failure) if failure is not None else "")
+    )
     if node.absent:
         advice = advise("Start the remote daemon", "systemctl start", "pacekeeper-remoted", on=node.name)
     elif cause:
@@ -208,7 +213,11 @@ def _fenced_since_membership(status: ClusterStatus, node: NodeView) -> str:
 
 
 def _was_fenced(record: FencingView, status: ClusterStatus) -> str:
-    return f"was fenced {in_words(max(0, status.summary.updated - record.when))} ago" if record.when else "was fenced"
+    return (
+        f"was fenced {human_duration(max(0, status.summary.updated - record.when))} ago"
+        if record.when
+        else "was fenced"
+    )
 
 
 def _reason(record: FencingView) -> str:

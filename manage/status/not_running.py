@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from cib.values.attribute_names import base_name
 from manage.ground.remedy import Remedy, advise
-from manage.simulation.standstill import PLANNED, Standstill
+from manage.simulation.standstill import PLANNED, InactiveReason
 from manage.status.locating import primitive_names
 from manage.status.model import ClusterStatus, FailureView, ResourceView
 from pengine.explain.values import FAILURE_KINDS
@@ -16,7 +16,7 @@ from pengine.explain.values import FAILURE_KINDS
 _SHOWN_MAX = 5
 
 
-class Idle(Struct, frozen=True):
+class StoppedResources(Struct, frozen=True):
     """Resources that cannot run for the same reason. The directly affected resource comes first in `names`."""
 
     names: tuple[str, ...]
@@ -38,40 +38,44 @@ class Idle(Struct, frozen=True):
 
 def names_to_explain(status: ClusterStatus) -> list[str]:
     """Return the IDs of the resources that are blocked, or are stopped although they should be running."""
-    return list(dict.fromkeys(name for resource in status.resources for name, _ in _standing(resource)))
+    return list(dict.fromkeys(name for resource in status.resources for name, _ in _stopped_or_blocked(resource)))
 
 
-def idle_resources(status: ClusterStatus, why: Mapping[str, Standstill]) -> list[Idle]:
+def stopped_by_cause(status: ClusterStatus, why: Mapping[str, InactiveReason]) -> list[StoppedResources]:
     """Group the stopped and blocked resources by root cause. `why` holds the known reason for each resource."""
-    blocked = dict(pair for resource in status.resources for pair in _standing(resource))
+    blocked = dict(pair for resource in status.resources for pair in _stopped_or_blocked(resource))
     groups: dict[tuple[str, str], list[str]] = {}
     for name in blocked:
         root = _root(name, why)
         known = why.get(root)
-        shared = known is not None and known.kind in _OF_ALL
+        shared = known is not None and known.kind in _CLUSTER_WIDE_REASONS
         groups.setdefault((known.kind if known is not None and shared else "", "" if shared else root), []).append(name)
-    return [_idle(status, kind, root or names[0], names, blocked, why) for (kind, root), names in groups.items()]
+    return [
+        _describe_stopped(status, kind, root or names[0], names, blocked, why) for (kind, root), names in groups.items()
+    ]
 
 
-_OF_ALL = frozenset({"no-quorum", "quorum-freeze", "no-fence-device", "stop-all", "maintenance-mode"})
+_CLUSTER_WIDE_REASONS = frozenset({"no-quorum", "quorum-freeze", "no-fence-device", "stop-all", "maintenance-mode"})
 """The kinds of reason that apply to the whole cluster."""
 
 
-def _idle(
+def _describe_stopped(
     status: ClusterStatus,
     kind: str,
     root: str,
     names: list[str],
     blocked: dict[str, bool],
-    why: Mapping[str, Standstill],
-) -> Idle:
+    why: Mapping[str, InactiveReason],
+) -> StoppedResources:
     others = [name for name in names if name != root]
     reason = why.get(root)
     failure = _newest_failure_within(status, root) if reason is not None and reason.kind in FAILURE_KINDS else None
     last = (failure.last_change or 0) if failure is not None else 0
 
-    def idle(summary: str, cause: str, way: Remedy | None, kind: str = "") -> Idle:
-        return Idle((root, *others), f"{summary}: {cause}" if cause else summary, way, kind, last, summary, cause)
+    def idle(summary: str, cause: str, way: Remedy | None, kind: str = "") -> StoppedResources:
+        return StoppedResources(
+            (root, *others), f"{summary}: {cause}" if cause else summary, way, kind, last, summary, cause
+        )
 
     if kind:
         assert reason is not None
@@ -85,7 +89,7 @@ def _idle(
         way = advise(
             "Make sure that it is stopped there, then clear the failure", "crm resource cleanup", root, risk=risk
         )
-        return idle(state, f"its {failure.task} failed on {failure.node}: {ended(failure)}", way)
+        return idle(state, f"its {failure.task} failed on {failure.node}: {failure_cause(failure)}", way)
     if reason is None:
         return idle(
             state, "the cluster will not start, stop or recover it" if blocked.get(root) else "", show_reason(root)
@@ -119,12 +123,12 @@ def newest_failure(status: ClusterStatus, resource: str, node: str = "") -> Fail
     return max(mine, key=lambda each: each.last_change or 0, default=None)
 
 
-def ended(failure: FailureView) -> str:
+def failure_cause(failure: FailureView) -> str:
     """Return the agent's exit reason for a failure, or else a description of its exit code or status."""
     return failure.reason or (failure.rc_text if failure.status_code == 0 else failure.status)
 
 
-def _root(name: str, why: Mapping[str, Standstill]) -> str:
+def _root(name: str, why: Mapping[str, InactiveReason]) -> str:
     """Return the resource at the end of the dependency chain that `name` is waiting for."""
     seen = {name}
     while name in why and why[name].behind and why[name].behind not in seen:
@@ -133,7 +137,7 @@ def _root(name: str, why: Mapping[str, Standstill]) -> str:
     return name
 
 
-def _standing(resource: ResourceView) -> Iterator[tuple[str, bool]]:
+def _stopped_or_blocked(resource: ResourceView) -> Iterator[tuple[str, bool]]:
     """Yield (ID, is_blocked) for each part of a resource that is blocked or unexpectedly stopped."""
     if _is_not_run(resource):
         return  # The configuration check reports this case.

@@ -9,7 +9,7 @@ from cib.values.element import Element
 from cib.values.scalars import leading_integer
 from pengine.run.working import Cluster
 
-_UNDER_WAY = "-1"
+_PENDING_STATUS = "-1"
 """The op-status of a pending operation."""
 
 
@@ -40,7 +40,7 @@ def notable_histories(root: Element, cluster: Cluster, newest: int) -> set[tuple
             if name in unused:
                 continue
             for entry in resource:
-                if entry.get("op-status") == _UNDER_WAY:
+                if entry.get("op-status") == _PENDING_STATUS:
                     found.add((node, name))
                 elif node in online and entry.get("operation") != "monitor":
                     done.append((leading_integer(entry.get("last-rc-change")) or 0, node, name))

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from ipc.notice import Topic
 from manage.status.finding import RISK, Finding
 from manage.status.model import ClusterStatus
-from manage.status.not_running import Idle
+from manage.status.not_running import StoppedResources
 
 _COVERED_BY = {
     "no-quorum": {"quorum.lost", "quorum.partitioned"},
@@ -17,7 +17,7 @@ _COVERED_BY = {
 """For a notice's code, the codes of the findings that report the same condition."""
 
 
-def about_notices(status: ClusterStatus, idle: list[Idle], found: Sequence[Finding]) -> Iterator[Finding]:
+def about_notices(status: ClusterStatus, idle: list[StoppedResources], found: Sequence[Finding]) -> Iterator[Finding]:
     """Yield a warning for each notice whose condition is not among the findings."""
     codes = {each.code for each in found}
     failing = {name for each in found for name in each.resources}

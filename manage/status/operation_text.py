@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cib.values.scalars import readable_interval
-from manage.status.blocks import Block, Item, when
+from manage.status.blocks import Block, Item, format_timestamp
 from manage.status.model import ClusterStatus, FailureView, HistoryView, OperationView
 from manage.status.node_text import node_name
 from manage.status.options import ShowOptions, shown_history, shown_node
@@ -46,7 +46,7 @@ def _history_item(history: HistoryView, operations: bool, options: ShowOptions) 
             count = "INFINITY" if history.fail_count >= 1_000_000 else history.fail_count
             text += f" fail-count={count}"
         if history.last_failure > 0:
-            text += f" last-failure='{when(history.last_failure)}'"
+            text += f" last-failure='{format_timestamp(history.last_failure)}'"
     if not operations:
         return Item(text)
     return Item(f"{text}:", [Item(_operation_line(operation, options)) for operation in history.operations])
@@ -59,7 +59,7 @@ def _operation_line(operation: OperationView, options: ShowOptions) -> str:
     if options.timing:
         text += ":" if not operation.interval_ms else ""
         if operation.last_change:
-            text += f' last-rc-change="{when(operation.last_change)}"'
+            text += f' last-rc-change="{format_timestamp(operation.last_change)}"'
         if operation.exec_ms is not None:
             text += f' exec-time="{operation.exec_ms}ms"'
         if operation.queue_ms is not None:
@@ -95,7 +95,7 @@ def failure_line(failure: FailureView) -> str:
         text += f" could not be executed ({failure.status}"
         text += f": {failure.reason})" if failure.reason else ")"
     if failure.last_change:
-        text += f" at {when(failure.last_change)}"
+        text += f" at {format_timestamp(failure.last_change)}"
     if failure.exec_ms:
         text += f" after {readable_interval(failure.exec_ms)}"
     return text
@@ -104,7 +104,7 @@ def failure_line(failure: FailureView) -> str:
 def failure_detail(failure: FailureView) -> str:
     """Describe a failed operation in the detailed format of crm_mon."""
     reason = f", exitreason='{failure.reason}'" if failure.reason else ""
-    changed = f", last-rc-change='{when(failure.last_change)}'" if failure.last_change else ""
+    changed = f", last-rc-change='{format_timestamp(failure.last_change)}'" if failure.last_change else ""
     times = f", queued={failure.queue_ms or 0}ms, exec={failure.exec_ms or 0}ms" if failure.last_change else ""
     return (
         f"{failure.key} on {failure.node} '{failure.rc_text}' ({failure.rc}): call={failure.call}, "

@@ -10,12 +10,12 @@ from crmd.messages import ClusterState
 from manage.status.model import ClusterStatus
 from pengine.explain.service_values import Service
 
-_THERE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
-_AWAY = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
+_ONLINE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
+_OFFLINE = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
 HIDDEN = "your ACL hides its state"
 
 
-def completed(xml: bytes, state: ClusterState) -> bytes:
+def with_membership(xml: bytes, state: ClusterState) -> bytes:
     """Fill in the quorum, DC and membership of a filtered CIB from the controller's public state. Raises CibError."""
     root = parse_xml(xml)
     status = root.find("status")
@@ -29,11 +29,11 @@ def completed(xml: bytes, state: ClusterState) -> bytes:
             root.set("dc-uuid", number)
         known = states[number] if number in states else add_element(status, "node_state")
         if known.get("crmd") is None and node.get("type") != "remote":
-            known.attrib.update({"id": number, "uname": name, **(_THERE if name in state.members else _AWAY)})
+            known.attrib.update({"id": number, "uname": name, **(_ONLINE if name in state.members else _OFFLINE)})
     return serialise(root)
 
 
-def without_guesses(status: ClusterStatus, root: Element) -> None:
+def mark_hidden(status: ClusterStatus, root: Element) -> None:
     """Remove from `status` all conclusions that rest only on data being absent from the filtered CIB `root`."""
     recorded = {each.get("id", "").partition(":")[0] for each in root.iterfind("status//lrm_resource[lrm_rsc_op]")}
     status.resources = [each for each in status.resources if not each.orphaned]
@@ -41,11 +41,11 @@ def without_guesses(status: ClusterStatus, root: Element) -> None:
         view.is_hidden = view.id not in recorded
     for node in status.nodes:
         node.running = [each for each in node.running if not each.orphaned]
-    status.services = [_as_far_as_seen(each, recorded) for each in status.services]
+    status.services = [_visible_state(each, recorded) for each in status.services]
     status.advice = []
 
 
-def _as_far_as_seen(service: Service, recorded: set[str]) -> Service:
+def _visible_state(service: Service, recorded: set[str]) -> Service:
     """Return a service without its recovery plan, which cannot be predicted from a filtered CIB."""
     if service.is_served or service.state in ("off", "unknown"):
         return service

@@ -27,17 +27,17 @@ from manage.status.model import (
     HistoryView,
     NodeView,
     OperationView,
+    PendingOperationView,
     ResourceView,
     StatusSummary,
     TicketView,
-    UnderWayView,
 )
 from manage.status.notable import notable_histories
 from manage.status.result_words import rc_text, status_text
 from pengine.document.constraints import LocationDefinition
 from pengine.document.name_values import evaluate
 from pengine.document.state import ClusterState, HistoryEntry, ResourceHistory
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.placement.locations import unpack_location
 from pengine.run.nodes import find_node, health_state, is_connecting
 from pengine.run.operations import find_action_operation, operation_meta
@@ -86,8 +86,8 @@ class StatusReader:
         self._cluster = cluster
         self._nodes: dict[int, NodeView] = {}
         self._views: dict[str, ResourceView] = {}
-        self._under_way: list[UnderWayView] = []
-        self._told = told
+        self._under_way: list[PendingOperationView] = []
+        self._wanted_histories = told
         self._error_lines: dict[tuple[str, str], tuple[str, ...]] = {}
         """The error output of failed operations, by node ID and `CALL:TIME`."""
         self._times = self._operation_times()
@@ -96,7 +96,7 @@ class StatusReader:
     def read(self) -> ClusterStatus:
         """Return the cluster status."""
         cluster = self._cluster
-        for definition in self._state.constraints if self._told is None else ():
+        for definition in self._state.constraints if self._wanted_histories is None else ():
             if isinstance(definition, LocationDefinition):
                 unpack_location(cluster, definition)
         self._read_nodes()
@@ -345,18 +345,18 @@ class StatusReader:
         Also collect the error output of the operations.
         """
         found: dict[tuple[str, str, str], tuple[int | None, int | None, str]] = {}
-        told = None if self._told is None else {node for node, _ in self._told}
+        told = None if self._wanted_histories is None else {node for node, _ in self._wanted_histories}
         for state in self._root.iter("node_state"):
             if told is not None and state.get("id", "") not in told:
                 continue
             for resource in state.iter("lrm_resource"):
-                if not self._is_told(state.get("id", ""), resource.get("id", "")):
+                if not self._is_history_wanted(state.get("id", ""), resource.get("id", "")):
                     continue
                 for entry in resource.iter("lrm_rsc_op"):
                     key = (state.get("id", ""), resource.get("id", ""), entry.get("id", ""))
                     found[key] = (
-                        _took(entry.get("exec-time", "")),
-                        _took(entry.get("queue-time", "")),
+                        _parse_duration(entry.get("exec-time", "")),
+                        _parse_duration(entry.get("queue-time", "")),
                         entry.get("operation_key", ""),
                     )
                     if output := entry.get("error-output"):
@@ -365,8 +365,8 @@ class StatusReader:
                         )
         return found
 
-    def _is_told(self, node: str, history: str) -> bool:
-        return self._told is None or (node, history) in self._told
+    def _is_history_wanted(self, node: str, history: str) -> bool:
+        return self._wanted_histories is None or (node, history) in self._wanted_histories
 
     def _history(self) -> list[tuple[NodeView, list[HistoryView]]]:
         found: list[tuple[NodeView, list[HistoryView]]] = []
@@ -376,7 +376,7 @@ class StatusReader:
                 continue
             histories = [
                 view for r in status.resources
-                if self._is_told(node.id, r.id) and (view := self._resource_history(node, r)) is not None
+                if self._is_history_wanted(node.id, r.id) and (view := self._resource_history(node, r)) is not None
             ]  # fmt: skip
             found.append((self._nodes[node.index], histories))
         return found
@@ -400,14 +400,14 @@ class StatusReader:
 
     def _unfinished(
         self, node: Node, resource: Resource, history: ResourceHistory, entry: HistoryEntry
-    ) -> UnderWayView:
+    ) -> PendingOperationView:
         configured = find_action_operation(resource, entry.key, entry.task, entry.interval_ms)
         settings = operation_meta(self._cluster, resource, entry.task, entry.interval_ms, configured, node)
         # An entry with a source but no target is an early stop or probe, not a known migration.
         other = entry.migrate_target if entry.task == "migrate_to" else entry.migrate_target and entry.migrate_source
         limit_ms = sum(leading_integer(settings.get(name)) or 0 for name in ("timeout", "start-delay"))
         since = entry.last_change or 0
-        return UnderWayView(node.name, history.id, entry.task, entry.interval_ms, since, limit_ms, other or "")
+        return PendingOperationView(node.name, history.id, entry.task, entry.interval_ms, since, limit_ms, other or "")
 
     @cached_property
     def _by_any_name(self) -> dict[str, Resource]:
@@ -571,7 +571,7 @@ def _milliseconds(value: object) -> int:
     return interval_ms_or(str(value), 60_000)
 
 
-def _took(text: str) -> int | None:
+def _parse_duration(text: str) -> int | None:
     return int(text) if is_number(text) else None
 
 
@@ -591,7 +591,7 @@ def status_of(document: Document, now: int, *, as_run: bool = False) -> ClusterS
 
     For `as_run`, see `pengine.document.state.ClusterState`. Raises cib.errors.CibError.
     """
-    return status_in(document, unpack(document, zone_here(), as_run=as_run), now)
+    return status_in(document, unpack(document, process_zone(), as_run=as_run), now)
 
 
 def status_in(document: Document, state: ClusterState, now: int) -> ClusterStatus:
@@ -599,7 +599,7 @@ def status_in(document: Document, state: ClusterState, now: int) -> ClusterStatu
     return StatusReader(document.root, read_cluster(state, now), now).read()
 
 
-def glance_at(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:
+def quick_status(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:
     """Compute a reduced status quickly. The scheduler can still be run on `cluster` afterwards.
 
     Reading the full history is the slowest step in a large idle cluster, so only failed and pending operations and the
@@ -609,7 +609,7 @@ def glance_at(document: Document, cluster: Cluster, newest: int) -> ClusterStatu
     return StatusReader(document.root, cluster, cluster.now, told).read()
 
 
-def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
+def simulation_status(root: Element, cluster: Cluster) -> ClusterStatus:
     """Return a status with only nodes and resources, for `crm_simulate`. `cluster` may already be scheduled."""
     status = StatusReader(root, cluster, cluster.now, ()).read()
     # Match Pacemaker's output, which looks up failed probes only under the name of the cloned resource.
@@ -621,7 +621,7 @@ def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
     return status
 
 
-def operations_of(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
+def status_with_history(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
     """Return a status with the full history of `resources` and no other. `cluster` may already be scheduled."""
     told = {
         (status.id or "", history.id)

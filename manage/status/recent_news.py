@@ -5,7 +5,7 @@ from __future__ import annotations
 from cib.document import Document
 from cib.errors import CibError
 from cib.patches.patch import Patch
-from manage.status.news import News, news
+from manage.status.news import News, events_in_patch
 
 _KEPT_MAX = 50
 LASTS_S = 600
@@ -13,7 +13,7 @@ _PATCH_BYTES_MAX = 64 << 10
 """Larger patches are skipped to keep event extraction fast. Their effects appear in the next full status."""
 
 
-class RecentNews:
+class RecentEvents:
     """A buffer of numbered events, from which a client can resume. One thread may read while another writes."""
 
     def __init__(self) -> None:
@@ -22,7 +22,7 @@ class RecentNews:
         self.count = 0
         self._kept: tuple[News, ...] = ()
 
-    def take(self, patch: bytes, at: int) -> None:
+    def record_patch(self, patch: bytes, at: int) -> None:
         """Record the events in a patch.
 
         An invalid patch is ignored, because the code that applies it reports the error.
@@ -30,7 +30,7 @@ class RecentNews:
         if len(patch) > _PATCH_BYTES_MAX:
             return
         try:
-            found = news(Patch.from_xml(patch), self.names, at)
+            found = events_in_patch(Patch.from_xml(patch), self.names, at)
         except CibError:
             return
         self._kept = (*self._kept, *found)[-_KEPT_MAX:]

@@ -7,21 +7,21 @@ from collections.abc import Collection, Iterator
 from msgspec.structs import replace
 
 from manage.ground.remedy import advise
-from manage.status.change_words import switched_on
+from manage.status.change_words import label_for_enabling
 from manage.status.finding import RISK, WRONG, Finding
 from manage.status.model import ClusterStatus, FailureView, ResourceView
 from manage.status.node_findings import END_MAINTENANCE
-from manage.status.not_running import Idle, ended, newest_failure, show_failures
+from manage.status.not_running import StoppedResources, failure_cause, newest_failure, show_failures
 
 _INFINITELY_OFTEN = 1_000_000
 _FLAPPING_COUNT, _FLAPPING_S = 3, 120
 """A resource is flapping if it has this many failures and the last one is this recent."""
 
 
-def about_resources(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding]:
+def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
     """Report resources that do not run, run twice, have no failover node, or are not managed."""
     if status.summary.maintenance_mode:
-        summary, deed = "the cluster is in maintenance", switched_on("maintenance-mode")
+        summary, deed = "the cluster is in maintenance", label_for_enabling("maintenance-mode")
         yield Finding.of(
             RISK,
             "resources.maintenance-mode",
@@ -73,7 +73,7 @@ def about_resources(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding
     yield from unmanaged.values()
 
 
-def about_failures(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding]:
+def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
     """Report the fail counts of resources that are not already reported as `idle`."""
     reported = {name for each in idle for name in each.names}
     places: dict[str, list[tuple[int, str, int]]] = {}
@@ -154,7 +154,7 @@ def _unmanaged(resource: ResourceView) -> Finding:
             "it is not monitored or recovered",
             remedy=advise("When the work is finished, end the maintenance", "crm maintenance off", name),
             resources=(name,),
-            deed=switched_on("maintenance", name),
+            deed=label_for_enabling("maintenance", name),
         )
     summary, advice = f"{name} is unmanaged", advise("Let the cluster manage it", "crm resource manage", name)
     return Finding.of(
@@ -172,5 +172,5 @@ def _inherits_maintenance(primitive: ResourceView, status: ClusterStatus) -> boo
 
 
 def _with_task(failure: FailureView) -> str:
-    reason = ended(failure)
+    reason = failure_cause(failure)
     return reason if reason.startswith(f"{failure.task} ") else f"{failure.task}: {reason}"

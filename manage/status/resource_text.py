@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from ipc.digits import is_number
-from manage.status.blocks import Block, Item, plural, when
+from manage.status.blocks import Block, Item, format_timestamp, plural
 from manage.status.model import (
     ClusterStatus,
     NodeView,
@@ -333,7 +333,7 @@ def ticket_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
     for ticket in status.tickets:
         state = "granted" if ticket.granted else "revoked"
         standby = " [standby]" if ticket.standby else ""
-        granted = f" last-granted='{when(ticket.last_granted)}'" if ticket.last_granted is not None else ""
+        granted = f" last-granted='{format_timestamp(ticket.last_granted)}'" if ticket.last_granted is not None else ""
         items.append(Item(f"{ticket.id}\t{state}{standby}{granted}"))
     return [Block("Tickets", items)]
 

@@ -10,9 +10,9 @@ from cib.errors import CibError
 from cib.patches.patch import Patch
 from crmd.messages import CibChanged, CibContent, ClusterState
 from manage.ground.memory import memory_left
-from manage.status.followed_document import FollowedDocument
-from manage.status.readable_part import completed
-from manage.status.recent_news import RecentNews
+from manage.status.followed_document import IncrementalState
+from manage.status.readable_part import with_membership
+from manage.status.recent_news import RecentEvents
 
 READ_MAX = 22
 """The memory needed for a parsed CIB and its derived state, as a multiple of the size of the XML."""
@@ -20,14 +20,14 @@ LARGE_BYTES = 64 << 20
 """The size above which parsing a CIB takes many seconds."""
 
 
-class SentDocument:
+class CibSubscription:
     """A queue of CIB updates and the resulting CIB. One thread may add updates while another applies them."""
 
     def __init__(self, zone: tzinfo) -> None:
         """Create an empty queue. `zone` applies to dates in the CIB that have no time zone."""
         self._zone = zone
-        self.news = RecentNews()
-        self.followed: FollowedDocument | None = None
+        self.news = RecentEvents()
+        self.followed: IncrementalState | None = None
         """The parsed CIB. Only the thread that applies updates may use it."""
         self.part: Part | None = None
         """Set if ACLs may have hidden parts of the CIB."""
@@ -43,13 +43,13 @@ class SentDocument:
         self._is_behind = True
         """Whether patches must be ignored until a full CIB arrives."""
 
-    def take(self, message: CibContent | CibChanged, now: int) -> None:
+    def enqueue(self, message: CibContent | CibChanged, now: int) -> None:
         """Queue a full CIB or a patch. `now` is in seconds since the epoch."""
         if isinstance(message, CibChanged):
             if not message.patch:
                 self.is_missing = True
                 return
-            self.news.take(message.patch, now)
+            self.news.record_patch(message.patch, now)
         else:
             self.is_missing = False
             is_too_large = self.followed is None and len(message.xml) * READ_MAX > memory_left()
@@ -77,9 +77,9 @@ class SentDocument:
             message = self._waiting.popleft()
             try:
                 if isinstance(message, CibContent):
-                    self._begin_with(message)
+                    self._load_full_cib(message)
                 elif not self._is_behind and self.followed is not None:
-                    self.followed.take(Patch.from_xml(message.patch))
+                    self.followed.apply_patch(Patch.from_xml(message.patch))
             except CibError as error:
                 self._is_behind, self.is_missing, self.trouble = True, True, error.text
         now = self.followed
@@ -89,9 +89,9 @@ class SentDocument:
             self.news.names = now.names()
         return True
 
-    def _begin_with(self, content: CibContent) -> None:
-        xml = content.xml if content.part is None or self.state is None else completed(content.xml, self.state)
-        followed = FollowedDocument(xml, self._zone)
+    def _load_full_cib(self, content: CibContent) -> None:
+        xml = content.xml if content.part is None or self.state is None else with_membership(content.xml, self.state)
+        followed = IncrementalState(xml, self._zone)
         if self.followed is not None:
             self.followed.close()
         self.followed, self.part, self._is_behind = followed, content.part, False

@@ -14,26 +14,26 @@ from manage.status.reader import StatusReader
 from pengine.document.state import ClusterState
 from pengine.explain.services import services
 from pengine.graph import Graph
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.run.working import Cluster
 from pengine.scheduler import schedule
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
 
-def read_served(data: Document | bytes, now: int | None = None) -> ClusterStatus:
+def read_status_with_services(data: Document | bytes, now: int | None = None) -> ClusterStatus:
     """Compute the cluster status from a CIB, including the state of each service. Raises cib.errors.CibError."""
     at = int(time.time()) if now is None else now
     document = Document.of(data, "the CIB")
-    state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
+    state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
     cluster = read_cluster(state, at)
-    found = services(cluster, lambda: decided(state, at))
+    found = services(cluster, lambda: run_scheduler(state, at))
     status = StatusReader(document.root, cluster, at).read()
     status.services = found
     return status
 
 
-def decided(state: ClusterState, now: int, *, sanitized: bool = False) -> tuple[Cluster, Graph]:
+def run_scheduler(state: ClusterState, now: int, *, sanitized: bool = False) -> tuple[Cluster, Graph]:
     """Run the scheduler, and return the resulting cluster model and transition graph."""
     outcome = schedule(state, now, sanitized=sanitized)
     return outcome.cluster, outcome.graph

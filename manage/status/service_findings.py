@@ -9,20 +9,20 @@ from collections.abc import Iterator
 
 from manage.status.finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.model import ClusterStatus
-from manage.status.not_running import Idle, listed, show_failures, show_reason
+from manage.status.not_running import StoppedResources, listed, show_failures, show_reason
 from manage.status.service_words import summary
 from pengine.explain.service_values import Service
 
 
-def without_what_moves(status: ClusterStatus, idle: list[Idle]) -> list[Idle]:
+def exclude_recovering(status: ClusterStatus, idle: list[StoppedResources]) -> list[StoppedResources]:
     """Remove from `idle` the resources that are being recovered or whose state is unknown."""
-    elsewhere = {name for each in status.services if _is_told_here(each) for name in names_of(each)}
+    elsewhere = {name for each in status.services if _is_recovering_or_unknown(each) for name in names_of(each)}
     if status.summary.maintenance_mode:
         return [] if status.services else idle
     return [each for each in idle if each.for_quorum or not elsewhere.issuperset(each.names)]
 
 
-def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck: bool) -> Iterator[Finding]:
+def about_services(status: ClusterStatus, idle: list[StoppedResources], *, is_fencing_stuck: bool) -> Iterator[Finding]:
     """Report each unavailable service, unless an entry of `idle` already explains it."""
     told = {name for each in idle for name in each.names}
     unseen: dict[str, list[Service]] = {}
@@ -30,7 +30,11 @@ def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck:
         names = names_of(service)
         if service.state == "unknown":
             unseen.setdefault(service.cause, []).append(service)
-        elif not service.is_served and service.state != "off" and (_is_told_here(service) or told.isdisjoint(names)):
+        elif (
+            not service.is_served
+            and service.state != "off"
+            and (_is_recovering_or_unknown(service) or told.isdisjoint(names))
+        ):
             yield _not_served(service, status, is_fencing_stuck=is_fencing_stuck)
     for why, found in unseen.items():
         # Maintenance has its own finding, which covers the services that were running when it began.
@@ -65,7 +69,7 @@ def names_of(service: Service) -> tuple[str, ...]:
     )
 
 
-def _is_told_here(service: Service) -> bool:
+def _is_recovering_or_unknown(service: Service) -> bool:
     return service.state == "unknown" or bool(service.targets or service.awaited or service.connecting)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime, tzinfo
 
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from pengine.explain.service_values import Service
 
 _HALF_A_DAY_S = 12 * 3600
@@ -24,7 +24,7 @@ def headline(service: Service, now: int) -> str:
 def summary(service: Service, now: int) -> str:
     """Return the state of a service and its duration, without the cause."""
     hanging = f" with {', '.join(service.resources[1:])}" if service.resources[1:] else ""
-    since = f", for {in_words(max(0, now - service.since))} now" if service.since else ""
+    since = f", for {human_duration(max(0, now - service.since))} now" if service.since else ""
     return f"{service.name}{hanging} {service.text}{since}"
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from manage.status.blocks import Block, Item, item_lines, plural, when
+from manage.status.blocks import Block, Item, format_timestamp, item_lines, plural
 from manage.status.fencing_text import fencing_blocks
 from manage.status.model import ClusterStatus
 from manage.status.node_text import attribute_blocks, node_blocks
@@ -10,7 +10,7 @@ from manage.status.operation_text import failure_blocks, history_blocks
 from manage.status.options import ShowOptions
 from manage.status.resource_text import ban_blocks, resource_blocks, ticket_blocks
 from manage.status.service_words import sentence
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 
 
 def render_text(status: ClusterStatus, options: ShowOptions) -> str:
@@ -51,7 +51,7 @@ def _summary(status: ClusterStatus, options: ShowOptions) -> list[Item]:
     if options.shows("dc"):
         items.append(Item(f"Current DC: {_coordinator(status, options)}"))
     if options.shows("times"):
-        items.append(Item(f"Last updated: {when(summary.updated)}"))
+        items.append(Item(f"Last updated: {format_timestamp(summary.updated)}"))
         items.append(Item(f"Last change:  {_last_change(status)}"))
     if options.shows("counts"):
         items.append(Item(f"{plural(summary.nodes, 'node')} configured"))
@@ -133,7 +133,7 @@ def _services(status: ClusterStatus, options: ShowOptions) -> list[Block]:
         for each in shown
         if wanted is None or any(options.parts.intersection(part.primitives) for part in each.parts)
     ]
-    items = [Item(sentence(each, status.summary.updated, zone_here())) for each in named]
+    items = [Item(sentence(each, status.summary.updated, process_zone())) for each in named]
     return [Block(f"Services (CIB version {status.summary.state})", items)]
 
 

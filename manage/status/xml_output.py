@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from manage.ground.envelope import XmlTag
-from manage.status.blocks import when
+from manage.status.blocks import format_timestamp
 from manage.status.model import ClusterStatus, HistoryView, NodeView, ResourceView
 from manage.status.options import ShowOptions, named_itself, shown_history, shown_node, shown_resource
 
@@ -67,7 +67,7 @@ def _summary(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
         else:
             tag.add("current_dc", present=False)
     if options.shows("times"):
-        tag.add("last_update", time=when(summary.updated))
+        tag.add("last_update", time=format_timestamp(summary.updated))
         tag.add(
             "last_change", time=summary.changed, user=summary.changed_user, client=summary.changed_client,
             origin=summary.changed_origin,
@@ -213,7 +213,7 @@ def _history(parent: XmlTag, node: NodeView, views: list[HistoryView], options: 
         return
     tag = parent.add("node", name=node.name)
     for view in shown:
-        last = when(view.last_failure) if view.last_failure else None
+        last = format_timestamp(view.last_failure) if view.last_failure else None
         below = tag.add(
             "resource_history", id=view.resource, orphan=view.orphaned, removed=view.orphaned,
             migration__threshold=view.threshold or 1_000_000, fail__count=view.fail_count or None, last__failure=last,
@@ -228,7 +228,7 @@ def _history(parent: XmlTag, node: NodeView, views: list[HistoryView], options: 
                 rc=operation.rc,
                 rc_text=operation.rc_text,
                 interval=f"{operation.interval_ms}ms" if operation.interval_ms else None,
-                last__rc__change=when(operation.last_change) if operation.last_change else None,
+                last__rc__change=format_timestamp(operation.last_change) if operation.last_change else None,
                 exec__time=f"{operation.exec_ms}ms" if operation.exec_ms is not None else None,
                 queue__time=f"{operation.queue_ms}ms" if operation.queue_ms is not None else None,
             )
@@ -272,7 +272,7 @@ def _fencing(root: XmlTag, status: ClusterStatus) -> None:
         tag.add(
             "fence_event", action=record.action, target=record.target, client=record.client, origin=record.origin,
             status=record.state.value, delegate=record.executed_by or None,
-            completed=when(record.when) if record.when else None,
+            completed=format_timestamp(record.when) if record.when else None,
         )  # fmt: skip
 
 

@@ -131,7 +131,7 @@ def _include(item: dict[str, Any]) -> Include:
     return Include(item["wizard"], item.get("required", False), defaults, item.get("if_missing", ""))
 
 
-def slots(wizard: Wizard) -> list[NamedParameter]:
+def all_parameters(wizard: Wizard) -> list[NamedParameter]:
     """Return the wizard's own parameters, followed by the parameters of its includes."""
     found = [NamedParameter(parameter.name, parameter, parameter.default) for parameter in wizard.parameters]
     for include in wizard.includes:

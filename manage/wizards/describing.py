@@ -9,9 +9,9 @@ from itertools import groupby
 from typing import Any
 
 from ipc.distribution import this_family
-from manage.wizards.definition import NamedParameter, Wizard, WizardParameter, load, names, slots
+from manage.wizards.definition import NamedParameter, Wizard, WizardParameter, all_parameters, load, names
 from manage.wizards.filling import fill, is_wanted
-from manage.wizards.finding import with_found
+from manage.wizards.finding import with_detected_values
 from manage.wizards.values import KINDS
 
 _NAME_WIDTH = 16
@@ -35,7 +35,7 @@ def page_text(wizard: Wizard, given: Mapping[str, str]) -> str:
     """
     lines = [f"{wizard.name} ({title_of_category(wizard.category)})", wizard.summary, "", wizard.description, ""]
     part = None
-    for slot in slots(wizard):
+    for slot in all_parameters(wizard):
         if slot.part is not part:
             part = slot.part
             assert part is not None
@@ -50,14 +50,14 @@ def page_text(wizard: Wizard, given: Mapping[str, str]) -> str:
 
 def examples(wizard: Wizard, given: Mapping[str, str]) -> dict[str, str]:
     """Return the given values, plus example values for the other parameters that a typical run needs."""
-    wanted = [slot for slot in slots(wizard) if slot.is_usual or is_wanted(slot, given)]
+    wanted = [slot for slot in all_parameters(wizard) if slot.is_usual or is_wanted(slot, given)]
     needed = [slot for slot in wanted if slot.required or slot.parameter.in_example]
     return {**{slot.name: slot.parameter.example for slot in needed}, **given}
 
 
 def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the title and shell commands of each preparation step. Raises WizardError."""
-    filled = fill(wizard, with_found(wizard.name, examples(wizard, given)))
+    filled = fill(wizard, with_detected_values(wizard.name, examples(wizard, given)))
     steps = [(f"Run first on {each.nodes} node, {each.purpose}", each.commands) for each in filled.preparations()]
     family = this_family()
     installing = (f"Run first on each node, to install the {family.name} packages", family.install(*wizard.packages))
@@ -65,13 +65,13 @@ def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, st
 
 
 def _slot_lines(slot: NamedParameter) -> list[str]:
-    default = default_in_words(slot)
+    default = format_default(slot)
     mark = " (required)" if slot.required else f" (default: {default})" if default else ""
     example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
     return [f"  {slot.name}{mark}", f"      {slot.parameter.summary}: {KINDS[slot.parameter.kind].expected}{example}"]
 
 
-def default_in_words(slot: NamedParameter) -> str:
+def format_default(slot: NamedParameter) -> str:
     """Return a parameter's default for display, with references to other parameters shown as `<name>`."""
     return re.sub(r"{{ (\w+) }}", r"<\1>", slot.default)
 

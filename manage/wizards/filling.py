@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cib.values.scalars import is_true
 from ipc.distribution import this_family
 from manage.ground.errors import did_you_mean
-from manage.wizards.definition import NamedParameter, Preparation, Wizard, load, slots
+from manage.wizards.definition import NamedParameter, Preparation, Wizard, all_parameters, load
 from manage.wizards.rendering import render_commands, render_lines, render_value
 from manage.wizards.values import KINDS, is_valid, pairs
 
@@ -27,7 +27,7 @@ class WizardError(ValueError):
         self.problems = tuple(problems)
 
 
-class Filled:
+class FilledWizard:
     """A wizard with validated values for all its parameters. `texts` maps full parameter names to values."""
 
     def __init__(self, wizard: Wizard, texts: dict[str, str], own: Values, parts: dict[str, Values]) -> None:
@@ -57,7 +57,7 @@ class Filled:
         ]
         return [each for each in filled if each.commands]
 
-    def doubts(self) -> list[str]:
+    def warnings(self) -> list[str]:
         """Return a warning for each recommended include that was omitted."""
         left_out = [part for part in self.wizard.includes if not any(self._parts[part.wizard].values())]
         return [part.if_missing for part in left_out if part.if_missing]
@@ -102,12 +102,12 @@ def _missing(slot: NamedParameter) -> str:
     return f"{slot.name} is missing: {slot.parameter.summary} ({expected}){example_of(slot)}"
 
 
-def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) -> Filled:
+def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) -> FilledWizard:
     """Validate the given values and apply defaults. Raises WizardError with all problems found.
 
     `nodes` lists the cluster's nodes, if they are known.
     """
-    all_slots = slots(wizard)
+    all_slots = all_parameters(wizard)
     known = [slot.name for slot in all_slots]
     problems = [
         f"{name}: {wizard.name} has no such parameter{did_you_mean(name, known)}" for name in given if name not in known
@@ -131,4 +131,4 @@ def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) ->
         values[slot.parameter.name] = is_true(text) if text and slot.parameter.kind == "boolean" else text
     if problems:
         raise WizardError(problems)
-    return Filled(wizard, texts, own, parts)
+    return FilledWizard(wizard, texts, own, parts)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from manage.actions.sbd import patience_of_disks
+from manage.actions.sbd import power_timeout_for_disks
 
 ROOT = Path("/")
 _SETTING = re.compile(r"^\s*(\w+)\s*=?\s*(?:'([^']*)'|([^\s#]+))", re.MULTILINE)
@@ -14,14 +14,14 @@ _SETTING = re.compile(r"^\s*(\w+)\s*=?\s*(?:'([^']*)'|([^\s#]+))", re.MULTILINE)
 _VERSION = re.compile(r"/postgresql/(\d[\d.]*)/")
 
 
-def with_found(wizard: str, given: Mapping[str, str]) -> dict[str, str]:
+def with_detected_values(wizard: str, given: Mapping[str, str]) -> dict[str, str]:
     """Return the given values, plus any missing values that can be detected on this machine."""
     supplied = {name: text for name, text in given.items() if text}
     found: dict[str, str] = {}
     if wizard == "sbd" and "power_timeout" not in supplied:
-        found = {"power_timeout": str(patience_of_disks(supplied.get("devices", "").split(",")))}
+        found = {"power_timeout": str(power_timeout_for_disks(supplied.get("devices", "").split(",")))}
     elif wizard == "postgresql" and supplied.get("pgdata", "").startswith("/"):
-        found = _of_postgresql(supplied)
+        found = _detect_postgresql(supplied)
     elif wizard in ("aws-ip", "gcp-ip"):
         found = {"interface": _default_interface()}
     return {**given, **{name: text for name, text in found.items() if text and name not in supplied}}
@@ -33,7 +33,7 @@ def _default_interface() -> str:
     return min(((int(row[6]), row[0]) for row in rows if row[7] == "00000000" and row[0] != "*"), default=(0, ""))[1]
 
 
-def _of_postgresql(supplied: Mapping[str, str]) -> dict[str, str]:
+def _detect_postgresql(supplied: Mapping[str, str]) -> dict[str, str]:
     """Detect PostgreSQL's paths and port. Debian's locations differ from the agent's defaults."""
     data = Path(supplied["pgdata"])
     config = supplied.get("config") or _debian_config(data)

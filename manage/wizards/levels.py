@@ -12,29 +12,29 @@ from manage.language.objects import FencingLevel, FencingTopology
 from manage.wizards.filling import WizardError
 from stonith.topology import UnreadableLevel, levels_for
 
-Ways = dict[tuple[str, str], list[tuple[int, str]]]
+LevelsByTarget = dict[tuple[str, str], list[tuple[int, str]]]
 """Maps (target kind, target) to the index and devices of each of the target's fencing levels."""
 
 
-def before_others(first: FencingTopology, document: Document) -> FencingTopology:
+def prepend_levels(first: FencingTopology, document: Document) -> FencingTopology:
     """Return the cluster's fencing topology with the levels of `first` prepended for each node.
 
     Raises WizardError if a node would have no fallback device.
     """
     count = len(first.levels)
     levels: list[FencingLevel] = []
-    for (kind, target), ways in _ways(document).items():
+    for (kind, target), ways in _existing_levels(document).items():
         levels += [FencingLevel(kind, target, level.devices, level.number) for level in first.levels]
         levels += [FencingLevel(kind, target, devices, number + count) for number, devices in sorted(ways)]
     return FencingTopology(tuple(levels))
 
 
-def _ways(document: Document) -> Ways:
+def _existing_levels(document: Document) -> LevelsByTarget:
     """Return the existing fencing levels by target.
 
     A node without levels gets one level per device, so that any single device still suffices.
     """
-    found: Ways = {}
+    found: LevelsByTarget = {}
     for level in fencing_topology(document):
         if level.target:
             target = "node", level.target
@@ -50,11 +50,11 @@ def _ways(document: Document) -> Ways:
         raise WizardError([str(error)]) from None
     for name in without:
         found["node", name] = list(enumerate((device.id for device in single_devices(name, fencing.devices)), 1))
-    _refuse([name for name in without if not found["node", name]])
+    _reject_unfenced([name for name in without if not found["node", name]])
     return found
 
 
-def _refuse(unfenced: Sequence[str]) -> None:
+def _reject_unfenced(unfenced: Sequence[str]) -> None:
     if unfenced:
         names = ", ".join(unfenced)
         raise WizardError(

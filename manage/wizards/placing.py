@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from manage.configuration.load_objects import load_objects
-from manage.configuration.sections import a_kind
+from manage.configuration.sections import kind_with_article
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.objects import (
     Bundle,
@@ -17,19 +17,19 @@ from manage.language.objects import (
 )
 from manage.language.parse import parse_line
 from manage.language.script import logical_lines
-from manage.wizards.filling import Filled, WizardError
-from manage.wizards.levels import before_others
+from manage.wizards.filling import FilledWizard, WizardError
+from manage.wizards.levels import prepend_levels
 
 Named = Primitive | Bundle | Container | Location | Colocation | Order
 
 
-def objects_of(filled: Filled, copy: WorkingCopy) -> list[ConfigurationObject]:
+def objects_of(filled: FilledWizard, copy: WorkingCopy) -> list[ConfigurationObject]:
     """Return the configuration objects that the wizard generates for this cluster. Raises WizardError."""
     things = [parse_line(line) for _, line in logical_lines(filled.lines())]
-    return [before_others(each, copy.document) if isinstance(each, FencingTopology) else each for each in things]
+    return [prepend_levels(each, copy.document) if isinstance(each, FencingTopology) else each for each in things]
 
 
-def place(copy: WorkingCopy, filled: Filled) -> None:
+def apply_wizard(copy: WorkingCopy, filled: FilledWizard) -> None:
     """Add the wizard's objects atomically. Raises WizardError if an ID is in use, or LanguageError."""
     things = objects_of(filled, copy)
     problems: list[str] = []
@@ -39,10 +39,13 @@ def place(copy: WorkingCopy, filled: Filled) -> None:
             continue
         there = copy.find(thing.id)
         if thing.id in made:
-            problems.append(f"{_cause(filled, thing.id)}: two of the new objects would have the id '{thing.id}'")
+            problems.append(
+                f"{_source_argument(filled, thing.id)}: two of the new objects would have the id '{thing.id}'"
+            )
         elif there is not None:
             problems.append(
-                f"{_cause(filled, thing.id)}: the id '{thing.id}' is in use by {a_kind(there)}: choose another"
+                f"{_source_argument(filled, thing.id)}: the id '{thing.id}' is in use "
+f"by {kind_with_article(there)}: choose another"
             )
         made.add(thing.id)
     if problems:
@@ -50,7 +53,7 @@ def place(copy: WorkingCopy, filled: Filled) -> None:
     load_objects(copy, things, "update")
 
 
-def _cause(filled: Filled, identifier: str) -> str:
+def _source_argument(filled: FilledWizard, identifier: str) -> str:
     """Return the `NAME=VALUE` argument from which a generated ID was derived."""
     ids = [
         (slot, text) for slot, text in filled.texts.items() if slot.rpartition(":")[2] == "id" and text in identifier

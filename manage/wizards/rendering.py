@@ -17,7 +17,7 @@ from manage.language.words import quote
 from manage.wizards.values import pairs
 
 
-class _Words(str):
+class _AlreadyQuoted(str):
     """A string that is already quoted and must not be quoted again."""
 
     __slots__ = ()
@@ -25,7 +25,7 @@ class _Words(str):
 
 def _quoted(value: object) -> str:
     text = str(value)
-    return text if isinstance(value, _Words) or not text else quote(text)
+    return text if isinstance(value, _AlreadyQuoted) or not text else quote(text)
 
 
 def _for_shell(value: object) -> str:
@@ -33,9 +33,9 @@ def _for_shell(value: object) -> str:
 
 
 @pass_context
-def _given(context: Context, *names: str) -> _Words:
+def _given(context: Context, *names: str) -> _AlreadyQuoted:
     """Format the named parameters as `a=1 b=2`, omitting those that are unset."""
-    return _Words(" ".join(f"{name}={_quoted(context[name])}" for name in names if context[name] != ""))
+    return _AlreadyQuoted(" ".join(f"{name}={_quoted(context[name])}" for name in names if context[name] != ""))
 
 
 @cache

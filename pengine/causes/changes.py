@@ -64,12 +64,12 @@ def _configuration(before: ClusterState, after: ClusterState) -> Iterator[Change
     if int(after.attributes.get("epoch", 0)) == int(before.attributes.get("epoch", 0)) + 1:
         user, program = (after.attributes.get(name, "") for name in ("update-user", "update-client"))
         event = replace(anonymous, user=user, program=program) if program != "crmd" else anonymous
-        yield _of_objects(before, after, changed, Change(event, undo))
+        yield _with_object_details(before, after, changed, Change(event, undo))
         return
     # Several updates arrived together, and the CIB names only the author of the last one.
     for key in changed[:OBJECTS_MAX]:
         if key[0] in _NAMED_BY:
-            yield _of_objects(before, after, [key], Change(anonymous, partial(_restore, before, *key)))
+            yield _with_object_details(before, after, [key], Change(anonymous, partial(_restore, before, *key)))
     yield Change(anonymous, undo)
 
 
@@ -83,7 +83,9 @@ def _restore(before: ClusterState, section: str, name: str, state: ClusterState)
     return replace(state, **{section: tuple(objects)})
 
 
-def _of_objects(before: ClusterState, after: ClusterState, changed: list[tuple[str, str]], change: Change) -> Change:
+def _with_object_details(
+    before: ClusterState, after: ClusterState, changed: list[tuple[str, str]], change: Change
+) -> Change:
     """Return a change of the configuration with the details of the objects that it changed."""
     event, undo = replace(change.event, objects=tuple(name for _, name in changed[:OBJECTS_MAX])), change.undo
     if len(changed) != 1 or changed[0][0] != "nodes":

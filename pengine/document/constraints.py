@@ -10,7 +10,7 @@ from cib.tree.rules import parse_rule
 from cib.values.element import Element
 from cib.values.rules import NodeCondition, Rule
 from cib.values.scalars import score_or
-from pengine.document.reuse import ElementChanges, reader
+from pengine.document.reuse import ElementChanges, cached_reader
 from pengine.document.sets import SetReader
 from pengine.document.state import NodeDefinition
 
@@ -134,8 +134,8 @@ class ConstraintReader:
 
     def __init__(self, changes: ElementChanges | None, resolver: SetReader) -> None:
         self._resolver = resolver
-        self._constraints: Callable[[Element], Constraints] = reader(changes, self._read_constraint)
-        self._sections: Callable[[Element], Constraints] = reader(changes, self._read_section)
+        self._constraints: Callable[[Element], Constraints] = cached_reader(changes, self._read_constraint)
+        self._sections: Callable[[Element], Constraints] = cached_reader(changes, self._read_section)
 
     def constraints(self, section: Element | None) -> Constraints:
         """Return the constraints in document order. A missing section counts as empty."""
@@ -193,7 +193,7 @@ def _locations(element: Element, resolver: SetReader) -> Iterator[LocationDefini
         effective, node, score = rule, element.get("node"), element.get("score")
         if lifetime:
             alive = Rule(id=f"{identifier}-lifetime", conjunction="or", conditions=tuple(lifetime))
-            effective = _both(identifier, alive, rule, node, score)
+            effective = _with_lifetime(identifier, alive, rule, node, score)
             node = None
         yield LocationDefinition(
             id=identifier,
@@ -208,7 +208,7 @@ def _locations(element: Element, resolver: SetReader) -> Iterator[LocationDefini
         )
 
 
-def _both(identifier: str, alive: Rule, rule: Rule | None, node: str | None, score: str | None) -> Rule:
+def _with_lifetime(identifier: str, alive: Rule, rule: Rule | None, node: str | None, score: str | None) -> Rule:
     if rule is not None:
         return Rule(
             id=rule.id,

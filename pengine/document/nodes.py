@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from cib.values.element import Element
 from cib.values.scalars import score_or
-from pengine.document.reuse import ElementChanges, reader
+from pengine.document.reuse import ElementChanges, cached_reader
 from pengine.document.sets import SetReader
 from pengine.document.state import NodeDefinition
 
@@ -21,8 +21,8 @@ class NodeReader:
 
     def __init__(self, changes: ElementChanges | None, sets: SetReader) -> None:
         self._sets = sets
-        self._nodes: Callable[[Element], NodeDefinition] = reader(changes, self._read_node)
-        self._sections: Callable[[Element], Nodes] = reader(changes, self._read_section)
+        self._nodes: Callable[[Element], NodeDefinition] = cached_reader(changes, self._read_node)
+        self._sections: Callable[[Element], Nodes] = cached_reader(changes, self._read_section)
 
     def nodes(self, section: Element | None) -> Nodes:
         """Return the nodes in document order. A missing section counts as empty."""

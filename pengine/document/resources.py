@@ -10,7 +10,7 @@ from cib.catalogue.runners import why_not_run
 from cib.values.element import Element
 from cib.values.scalars import bounded_integer, interval_ms_or, is_false
 from ipc.agent_classes import REMOVED
-from pengine.document.reuse import ElementChanges, reader
+from pengine.document.reuse import ElementChanges, cached_reader
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import (
     BundleDefinition,
@@ -59,12 +59,12 @@ class ResourceReader:
         self._sets = sets
         self._section: Element | None = None
         self._templates: Templates = {}
-        self._resources: Callable[[Element], tuple[ResourceDefinition | None, Derived]] = reader(
+        self._resources: Callable[[Element], tuple[ResourceDefinition | None, Derived]] = cached_reader(
             changes, self._read_resource
         )
-        self._sections: Callable[[Element], ResourceSection] = reader(changes, self._read_section)
-        self._unfencing: Callable[[Element], bool] = reader(changes, self._unfencing_in)
-        self._unfencing_at: Callable[[Element], bool] = reader(changes, _mentions_unfencing)
+        self._sections: Callable[[Element], ResourceSection] = cached_reader(changes, self._read_section)
+        self._unfencing: Callable[[Element], bool] = cached_reader(changes, self._unfencing_in)
+        self._unfencing_at: Callable[[Element], bool] = cached_reader(changes, _mentions_unfencing)
 
     def resources(self, section: Element | None) -> ResourceSection:
         """Parse the resources section. A missing section counts as empty."""

@@ -82,7 +82,7 @@ class ElementChanges:
         for kept in (self._forgetters, self._closers, self._changed, self._relisted):
             kept.clear()
 
-    def note(self, root: Element, entries: list[JournalEntry]) -> None:
+    def record(self, root: Element, entries: list[JournalEntry]) -> None:
         """Record the changes that journal entries describe for the tree at `root`."""
         self.now += 1
         for entry in entries:
@@ -126,7 +126,7 @@ class ElementChanges:
         """Return the change counter of the last change in an element's subtree, or 0 if it never changed."""
         return self._changed.get(element, 0)
 
-    def holds(self, element: Element, part: CachedPart[T]) -> bool:
+    def is_valid(self, element: Element, part: CachedPart[T]) -> bool:
         """Return whether a cached value is still valid."""
         since = part.read_at
         if self.replaced > since or self._changed.get(element, 0) > since:
@@ -151,13 +151,13 @@ class PartCache(Generic[T]):
         if changes is not None:
             changes.on_forget(self._forget, self._close)
 
-    def of(self, element: Element) -> T:
+    def get(self, element: Element) -> T:
         """Return the parsed value of an element, from the cache if it is still valid."""
         changes = self._changes
         if changes is None:
             return self._read(element)
         part = self._parts.get(element)
-        if part is None or not changes.holds(element, part):
+        if part is None or not changes.is_valid(element, part):
             part = self._parts[element] = self._read_part(changes, element, part)
         if part.contents:
             changes.contents.update(dict.fromkeys(part.contents))
@@ -189,11 +189,11 @@ def _closed(element: Element) -> NoReturn:
     raise AssertionError(f"cannot read element {element.tag!s}: the document is closed")
 
 
-def reader(changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
+def cached_reader(changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
     """Wrap the parsing function `read` in a cache.
 
     If `changes` is None, no patches will follow, and `read` is returned as it is.
     """
     if changes is None:
         return read
-    return PartCache(changes, read).of
+    return PartCache(changes, read).get

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from cib.values.element import Element
 from cib.values.scalars import is_true
 from pengine.document.histories import read_history
-from pengine.document.reuse import ElementChanges, reader
+from pengine.document.reuse import ElementChanges, cached_reader
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
 
@@ -21,12 +21,12 @@ class StatusSectionReader:
 
     def __init__(self, changes: ElementChanges | None, sets: SetReader) -> None:
         self._sets = sets
-        self._histories: Callable[[Element], ResourceHistory] = reader(changes, read_history)
-        self._transient: Callable[[Element], tuple[NameValueBlock, NameValueBlock]] = reader(
+        self._histories: Callable[[Element], ResourceHistory] = cached_reader(changes, read_history)
+        self._transient: Callable[[Element], tuple[NameValueBlock, NameValueBlock]] = cached_reader(
             changes, self._read_transient
         )
-        self._node_states: Callable[[Element], NodeStatus] = reader(changes, self._read_node_state)
-        self._tickets: Callable[[Element], tuple[TicketStatus, ...]] = reader(changes, _read_tickets)
+        self._node_states: Callable[[Element], NodeStatus] = cached_reader(changes, self._read_node_state)
+        self._tickets: Callable[[Element], tuple[TicketStatus, ...]] = cached_reader(changes, _read_tickets)
 
     def node_status(self, status: Element | None) -> tuple[NodeStatus, ...]:
         """Return the node states in document order."""

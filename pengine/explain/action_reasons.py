@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pengine.explain.obstacles import is_fenced, left_alone, node_state
+from pengine.explain.obstacles import is_fenced, node_state, unmanaged_ancestor
 from pengine.explain.values import ActionView, ActionWait, Reason
 from pengine.placement.colocations import with_this_colocations
 from pengine.run.working import Action, Cluster, Resource
@@ -44,7 +44,7 @@ def action_views(cluster: Cluster, resource: Resource) -> list[ActionView]:
         if done:
             view.waits = [_wait(cluster, action, edge.action, edge.marks) for edge in action.before if edge.in_graph]
         else:
-            view.impossible = why_impossible(cluster, action)
+            view.impossible = why_unrunnable(cluster, action)
         views.append(view)
     return views
 
@@ -130,13 +130,13 @@ def _required_by(cluster: Cluster, action: Action) -> Reason:
             return Reason("required", cause.resource.id, constraint, BEGUN_BY.get(cause.task, cause.task))
         current = cause
         if current.task in ("start", "promote") and not current.flags & RUNNABLE:
-            return why_impossible(cluster, current)[0]
+            return why_unrunnable(cluster, current)[0]
     if action.resource is not None and action.resource.id in cluster.ledger.changed:
         return Reason("definition-changed")
     return Reason("required-by-itself", detail=current.reason or "")
 
 
-def why_impossible(cluster: Cluster, action: Action) -> list[Reason]:
+def why_unrunnable(cluster: Cluster, action: Action) -> list[Reason]:
     """Return the chain of reasons why an action is unrunnable, from its direct blocker to the root cause."""
     chain: list[Reason] = []
     seen: set[int] = set()
@@ -154,11 +154,11 @@ def why_impossible(cluster: Cluster, action: Action) -> list[Reason]:
             chain.append(Reason("blocked-by-point", detail=cause.key))
         current = cause
     if current is not None:
-        chain.append(_bottom(cluster, current))
+        chain.append(_root_cause(cluster, current))
     return chain
 
 
-def _bottom(cluster: Cluster, action: Action) -> Reason:
+def _root_cause(cluster: Cluster, action: Action) -> Reason:
     if action.reason in _QUORUM:
         return Reason(_QUORUM[action.reason])
     resource = action.resource
@@ -168,7 +168,7 @@ def _bottom(cluster: Cluster, action: Action) -> Reason:
     if resource is not None and resource.found.blocked:
         return Reason("blocked", resource.base_id)
     if resource is not None and not resource.managed:
-        return Reason("not-managed", left_alone(resource))
+        return Reason("not-managed", unmanaged_ancestor(resource))
     if action.node is None:
         return Reason("no-node", resource.id if resource is not None else action.key)
     state = node_state(cluster, action.node)

@@ -15,20 +15,20 @@ from pengine.status.resource_state import is_multiply_active
 from pengine.vocabulary import ABSENT, IN_GRAPH, MULTIPLE_BLOCK, PROMOTED, ROLE_NAMES, UNKNOWN
 
 _HISTORY = frozenset({"not-installed", "hard-error", "fatal-error", "stop-failure", "on-fail", "masked-probe-failure"})
-_ELSEWHERE = frozenset({"target-role", "clone-max", "not-run"})
+_CLUSTER_WIDE = frozenset({"target-role", "clone-max", "not-run"})
 """Bans that apply to all nodes. They are reported once, not per node."""
 STRUCTURAL = frozenset({"container", "remote", "bundle", "not-considered"})
 """Bans that follow from the type of resource, so that users would not expect it on the node."""
 
 
-def left_alone(resource: Resource) -> str:
+def unmanaged_ancestor(resource: Resource) -> str:
     """Return the id of the highest unmanaged ancestor, or of the resource itself. That is where to set is-managed."""
     while resource.parent is not None and not resource.parent.managed:
         resource = resource.parent
     return resource.base_id
 
 
-def counted(rows: list[Contribution]) -> list[Contribution]:
+def effective_contributions(rows: list[Contribution]) -> list[Contribution]:
     """Return the score contributions without those that were rolled back."""
     kept: list[Contribution] = []
     by_node: dict[str, list[Contribution]] = {}
@@ -86,11 +86,11 @@ def obstacles(cluster: Cluster, resource: Resource, node: Node, rows: list[Contr
         kind = "not-considered" if cluster.options.symmetric else "not-allowed"
         return [*found, Reason(kind, node=node.name)]
     for row in rows:
-        if row.amount > MINUS_INFINITY or row.source in _ELSEWHERE:
+        if row.amount > MINUS_INFINITY or row.source in _CLUSTER_WIDE:
             continue
         if row.source in ("node", "dependent") and state is not None:
             continue  # the state of the node excludes the dependents too; they are not at fault
-        for reason in _of_row(cluster, resource, node, row):
+        for reason in _contribution_reasons(cluster, resource, node, row):
             if reason not in found:
                 found.append(reason)
     if any(reason.kind in _HISTORY for reason in found):
@@ -101,7 +101,7 @@ def obstacles(cluster: Cluster, resource: Resource, node: Node, rows: list[Contr
     return found
 
 
-def _of_row(cluster: Cluster, resource: Resource, node: Node, row: Contribution) -> list[Reason]:
+def _contribution_reasons(cluster: Cluster, resource: Resource, node: Node, row: Contribution) -> list[Reason]:
     name = node.name
     if row.source == "location":
         if row.constraint.startswith("health-"):
@@ -117,9 +117,9 @@ def _of_row(cluster: Cluster, resource: Resource, node: Node, row: Contribution)
         other = next((item.dependent for item in with_this_colocations(resource) if item.id == row.constraint), None)
         return [Reason("dependent", other.id if other is not None else "", row.constraint, node=name)]
     if row.source == "clone":
-        return _of_clone(cluster, resource, node, row.constraint)
+        return _clone_reasons(cluster, resource, node, row.constraint)
     if row.source == "utilization":
-        return [Reason("utilization", detail=_lack(resource, node), node=name)]
+        return [Reason("utilization", detail=_capacity_shortfall(resource, node), node=name)]
     if row.source == "migration-threshold":
         last = _last_failure(cluster, resource, node)
         if last is None:
@@ -150,7 +150,7 @@ def tickets_of(resource: Resource) -> list[TicketConstraint]:
     return found
 
 
-def lost_and_frozen(cluster: Cluster, resource: Resource) -> TicketConstraint | None:
+def freezing_ticket_constraint(cluster: Cluster, resource: Resource) -> TicketConstraint | None:
     """Return the constraint that freezes a resource because its ticket was lost, or None."""
     for constraint in tickets_of(resource):
         granted, _ = cluster.tickets.get(constraint.ticket, (False, False))
@@ -178,7 +178,7 @@ def why_not_run(resource: Resource) -> str:
     return ""
 
 
-def is_blocked_by_copies(resource: Resource) -> bool:
+def is_blocked_multiply_active(resource: Resource) -> bool:
     """Return whether a resource is blocked because it is multiply active and has multiple-active=block."""
     return is_multiply_active(resource) and resource.settings.multiple_active == MULTIPLE_BLOCK
 
@@ -236,7 +236,7 @@ def colocated_places(colocation: Colocation) -> list[str]:
     ]
 
 
-def _of_clone(cluster: Cluster, resource: Resource, node: Node, clone_id: str) -> list[Reason]:
+def _clone_reasons(cluster: Cluster, resource: Resource, node: Node, clone_id: str) -> list[Reason]:
     """Return the reasons at clone level why an instance cannot run on a node, such as a ban or an instance limit."""
     if not node.available():
         return []
@@ -244,7 +244,7 @@ def _of_clone(cluster: Cluster, resource: Resource, node: Node, clone_id: str) -
     if clone is None:
         return []
     withheld = withheld_promotion(cluster, clone)
-    rows = counted(cluster.ledger.explain(clone.id, node.name))
+    rows = effective_contributions(cluster.ledger.explain(clone.id, node.name))
     if withheld is not None:
         rows = [row for row in rows if row.constraint != withheld.id]
     if clone.placement.allowed.scores[node.index] < 0 and (withheld is None or (rows and rows[-1].result < 0)):
@@ -255,7 +255,7 @@ def _of_clone(cluster: Cluster, resource: Resource, node: Node, clone_id: str) -
     return [Reason("clone-full", clone.id, detail=", ".join(there), node=node.name)]
 
 
-def _lack(resource: Resource, node: Node) -> str:
+def _capacity_shortfall(resource: Resource, node: Node) -> str:
     """Describe the utilization attributes for which a node has too little free capacity for a resource."""
     return ", ".join(
         f"{name}: needs {value}, has {max(0, node.utilization.get(name, 0))}"

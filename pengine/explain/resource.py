@@ -7,16 +7,16 @@ See docs/design/scheduler.md.
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY, format_score
-from pengine.explain.action_reasons import action_views, why_impossible
+from pengine.explain.action_reasons import action_views, why_unrunnable
 from pengine.explain.obstacles import (
     STRUCTURAL,
-    counted,
-    is_blocked_by_copies,
-    left_alone,
-    lost_and_frozen,
+    effective_contributions,
+    freezing_ticket_constraint,
+    is_blocked_multiply_active,
     node_state,
     obstacles,
     ticket_reason_kind,
+    unmanaged_ancestor,
     why_not_run,
     withheld_promotion,
 )
@@ -66,7 +66,7 @@ def explain(cluster: Cluster, name: str, node_name: str | None = None) -> Explan
         raise NothingToExplain("resource", name, sorted(_all_names(cluster)))
     primitives = [part for item in found for part in _primitives(item)]
     rows = cluster.ledger.contributions({part.id for part in primitives})
-    explainer = _Explainer(cluster, node, {key: counted(value) for key, value in rows.items()})
+    explainer = _Explainer(cluster, node, {key: effective_contributions(value) for key, value in rows.items()})
     parts = [explainer.part(part) for part in primitives]
     actions: list[ActionView] = []
     for item in found:
@@ -133,13 +133,13 @@ class _Explainer:
             target.name if target is not None else None,
             ROLE_NAMES[resource.placement.next_role],
             self._causes(resource, verdict, views),
-            [view for view in views if self._is_told(view)],
+            [view for view in views if self._is_reported(view)],
             action_views(self._cluster, resource),
             self._promotion(resource),
             list(dict.fromkeys(ignored)),
         )
 
-    def _is_told(self, view: NodeScore) -> bool:
+    def _is_reported(self, view: NodeScore) -> bool:
         if self._node is not None:
             return view.node == self._node.name
         return view.chosen or view.current or not any(reason.kind in STRUCTURAL for reason in view.obstacles)
@@ -169,14 +169,14 @@ class _Explainer:
         if chosen is not None:
             for view in views:
                 if not view.chosen and not view.obstacles:
-                    view.against = self._against(resource, chosen, view)
+                    view.against = self._why_not_chosen(resource, chosen, view)
         return views
 
-    def _against(self, resource: Resource, chosen: NodeScore, other: NodeScore) -> Reason:
+    def _why_not_chosen(self, resource: Resource, chosen: NodeScore, other: NodeScore) -> Reason:
         """Return why the chosen node was preferred to another eligible node."""
         best, mine = chosen.score or 0, other.score or 0
         if not resource.managed:
-            return Reason("stays-unmanaged", chosen.node, "", left_alone(resource), other.node)
+            return Reason("stays-unmanaged", chosen.node, "", unmanaged_ancestor(resource), other.node)
         if mine < best:
             return Reason("lower", chosen.node, "", f"{format_score(mine)} < {format_score(best)}", other.node)
         reason = self._tie(resource, chosen.node, other.node)
@@ -238,15 +238,15 @@ class _Explainer:
 
     def _causes(self, resource: Resource, verdict: str, views: list[NodeScore]) -> list[Reason]:
         if verdict == "kept":
-            return self._why_kept(resource)
+            return self._why_unmanaged(resource)
         if verdict in ("stopped", "stops"):
             return self._why_stopped(resource, views)
         chosen = next(view for view in views if view.chosen)
         if verdict == "waits":
             start = first_action(resource, "start", resource.placement.assigned)
-            return why_impossible(self._cluster, start) if start is not None else []
+            return why_unrunnable(self._cluster, start) if start is not None else []
         if verdict in ("restarts", "recovers", "reloads"):
-            return self._why_again(resource, verdict)
+            return self._why_restarted(resource, verdict)
         here = self._why_here(resource, chosen, views)
         causes: list[Reason] = []
         if verdict in ("moves", "migrates"):
@@ -263,7 +263,7 @@ class _Explainer:
             and view.score is not None
             and all(reason.kind == "negative" for reason in view.obstacles)
         ]
-        place = self._bound(resource, chosen)
+        place = self._forced_placement(resource, chosen)
         if place is not None:
             return [place]
         if not rivals:
@@ -288,7 +288,7 @@ class _Explainer:
         reason.node = best.node
         return [reason]
 
-    def _bound(self, resource: Resource, chosen: NodeScore) -> Reason | None:
+    def _forced_placement(self, resource: Resource, chosen: NodeScore) -> Reason | None:
         """Return the group membership or mandatory colocation that dictates a resource's node, or None."""
         parent = resource.parent
         if parent is not None and parent.kind == GROUP and parent.settings.collocated:
@@ -301,7 +301,7 @@ class _Explainer:
                 return Reason("follows", colocation.primary.id, constraint, node=chosen.node)
         return None
 
-    def _why_again(self, resource: Resource, verdict: str) -> list[Reason]:
+    def _why_restarted(self, resource: Resource, verdict: str) -> list[Reason]:
         if verdict == "recovers":
             return self._failures(resource) or self._why_guest_failed(resource) or [Reason("recovery")]
         views = action_views(self._cluster, resource)
@@ -327,14 +327,14 @@ class _Explainer:
             if failed.resource_id in (resource.id, resource.history_id) and failed.node in resource.found.running_on
         ]
 
-    def _why_kept(self, resource: Resource) -> list[Reason]:
+    def _why_unmanaged(self, resource: Resource) -> list[Reason]:
         cluster = self._cluster
         options = cluster.options
         if resource.found.blocked:
-            ticket = lost_and_frozen(cluster, resource)
+            ticket = freezing_ticket_constraint(cluster, resource)
             if ticket is not None:
                 return [Reason("ticket-frozen", ticket.ticket, ticket.id)]
-            if is_blocked_by_copies(resource):
+            if is_blocked_multiply_active(resource):
                 return [
                     Reason("blocked-multiple", resource.base_id, detail=", ".join(_names(resource.found.running_on)))
                 ]
@@ -350,7 +350,7 @@ class _Explainer:
             return [Reason("resource-maintenance", resource.base_id)]
         if options.fencing_enabled and not cluster.fence_device_exists:
             return [Reason("no-fence-device")]
-        return [Reason("is-managed", left_alone(resource))]
+        return [Reason("is-managed", unmanaged_ancestor(resource))]
 
     def _why_stopped(self, resource: Resource, views: list[NodeScore]) -> list[Reason]:
         cluster = self._cluster
@@ -373,7 +373,7 @@ class _Explainer:
             else None
         )
         if start is not None and not start.flags & RUNNABLE:
-            return why_impossible(cluster, start)
+            return why_unrunnable(cluster, start)
         if not cluster.quorate and cluster.quorum_policy in ("stop", "demote"):
             return [Reason("no-quorum")]
         if resource.id in cluster.ledger.nowhere:

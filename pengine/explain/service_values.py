@@ -82,7 +82,7 @@ class Service(Struct, frozen=True):
         return tuple(dict.fromkeys(node for part in self.parts for node in part.nodes)) if self.is_served else ()
 
 
-def failure_words(reason: str, rc: int, status: int) -> str:
+def failure_description(reason: str, rc: int, status: int) -> str:
     """Describe why an operation failed, using the agent's exit reason if there is one."""
     if reason:
         return reason

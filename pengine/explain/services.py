@@ -17,8 +17,8 @@ from cib.values.other_manager_mark import OTHER_MANAGER
 from cib.values.scalars import INFINITY, leading_integer, score_or
 from pengine.document.constraints import ColocationDefinition
 from pengine.document.state import HistoryEntry
-from pengine.explain.obstacles import is_blocked_by_copies, tickets_of
-from pengine.explain.service_values import Service, ServicePart, failure_words
+from pengine.explain.obstacles import is_blocked_multiply_active, tickets_of
+from pengine.explain.service_values import Service, ServicePart, failure_description
 from pengine.graph import Graph
 from pengine.run.nodes import is_connecting
 from pengine.run.operations import find_operation, operation_meta
@@ -47,23 +47,25 @@ def services(cluster: Cluster, decided: Decided, *, dated: bool = True) -> list[
     for failed in cluster.failed_operations:
         if not is_masked_probe_failure(failed.entry):
             failures.setdefault(base_name(failed.resource_id), []).append(failed)
-    found = [_Found(cluster, resources, failures).service(dated=dated) for resources in _together(cluster)]
+    found = [
+        _ServiceStatus(cluster, resources, failures).service(dated=dated) for resources in _service_resources(cluster)
+    ]
     unserved = [each for each in found if each.state == "down"]
     if not unserved:
         return found
-    outlook = _Outlook(*decided())
-    told = {each.name: outlook.of(each) for each in unserved}
+    outlook = _RecoveryForecast(*decided())
+    told = {each.name: outlook.refine(each) for each in unserved}
     return [told.get(each.name, each) for each in found]
 
 
-def _together(cluster: Cluster) -> Iterator[list[Resource]]:
+def _service_resources(cluster: Cluster) -> Iterator[list[Resource]]:
     """Yield the top-level resources of each service. The first resource gives the service its name."""
     tops = {top.id: top for top in cluster.resources if _is_for_clients(top)}
     hanging: dict[str, list[Resource]] = {}
     taken: set[str] = set()
     for constraint in cluster.state.constraints:
         if isinstance(constraint, ColocationDefinition):
-            tied = [tops[name] for name in _tied(constraint) if name in tops and tops[name].kind < CLONE]
+            tied = [tops[name] for name in _colocated_ids(constraint) if name in tops and tops[name].kind < CLONE]
             address = next((each for each in tied if _is_address(each)), None)
             for other in tied if address is not None else ():
                 if address is not None and not _is_address(other) and other.id not in taken:
@@ -72,7 +74,7 @@ def _together(cluster: Cluster) -> Iterator[list[Resource]]:
     return ([top, *hanging.get(name, ())] for name, top in tops.items() if name not in taken)
 
 
-def _tied(constraint: ColocationDefinition) -> list[str]:
+def _colocated_ids(constraint: ColocationDefinition) -> list[str]:
     """Return the resources that a mandatory colocation places on the same node."""
     if score_or(constraint.score or "0") < INFINITY or constraint.node_attribute not in (None, "#uname"):
         return []
@@ -123,7 +125,7 @@ def _needs_promotion(primitive: Resource) -> bool:
     return clone.promotable and clone.promoted_max > 0 and primitive.settings.target_role != UNPROMOTED
 
 
-class _Found:
+class _ServiceStatus:
     """Derives a service's state from the status section alone. At this stage, `down` covers every kind of outage."""
 
     def __init__(self, cluster: Cluster, resources: list[Resource], failures: dict[str, list[FailedOperation]]) -> None:
@@ -145,23 +147,23 @@ class _Found:
             )
             return replace(unknown, cause=f"no cluster node is connected to remote node {_listed(unconnected)}")
         if not parts:
-            return self._switched_off(plain)
+            return self._stopped_on_request(plain)
         if not is_served:
             missing = {part.name for part in parts if not part.nodes}
-            since = self._away_since(missing)
+            since = self._down_since(missing)
             down = replace(plain, state="down", text="is down", cause=self._newest_failure(monitors_since=since))
             since = since if self._is_history_complete(since) else 0
             return replace(down, since=since, is_found_down=any(map(self._runs_nowhere, missing)))
-        return self._running(replace(plain, well_at=self._well_at() if dated else 0))
+        return self._running(replace(plain, well_at=self._last_healthy_at() if dated else 0))
 
     @cached_property
     def _all(self) -> list[Resource]:
         return [each for top in self._resources for each in _primitives(top)]
 
     @cached_property
-    def _sound(self) -> list[tuple[Resource, Node]]:
+    def _healthy(self) -> list[tuple[Resource, Node]]:
         """The healthy primitives and their nodes. An instance of a cloned group needs all members to be healthy."""
-        places = [(each, node) for each in self._wanted for node in _sound_nodes(each)]
+        places = [(each, node) for each in self._wanted for node in _healthy_nodes(each)]
         if self._resources[0].kind != CLONE:
             return places
         well = {each.id for each, _ in places}
@@ -170,13 +172,13 @@ class _Found:
 
     def _parts(self) -> tuple[ServicePart, ...]:
         nodes: dict[str, list[str]] = {}
-        for each, node in self._sound:
+        for each, node in self._healthy:
             nodes.setdefault(_part_name(each), []).append(node.name)
         containers = tuple(each.id for each in self._wanted if _part_name(each) != each.base_id)
         return tuple(
             ServicePart(
                 name,
-                _once(nodes.get(name, ())),
+                _unique(nodes.get(name, ())),
                 _needs_promotion(each),
                 each.id == name,
                 _interval_ms(each),
@@ -197,7 +199,7 @@ class _Found:
         cluster = self._cluster
         if cluster.options.maintenance_mode:
             return "the cluster is in maintenance mode, so resources are not monitored"
-        if is_served and any(not each.maintenance for each, _ in self._sound) and self._resources[0].kind >= CLONE:
+        if is_served and any(not each.maintenance for each, _ in self._healthy) and self._resources[0].kind >= CLONE:
             return ""
         for each in self._all:
             if each.maintenance:
@@ -218,7 +220,7 @@ class _Found:
             if not node.online and names.intersection(left):
                 return f"the cluster software on {node.name} stopped and left the service running unmonitored"
         lost = [
-            node.name for node in cluster.nodes if (node.is_missing if node.is_remote_kind else node.may_go_on_unseen)
+            node.name for node in cluster.nodes if (node.is_missing if node.is_remote_kind else node.may_be_partitioned)
         ]
         if lost and _lacks_quorum(cluster):
             return f"this partition has no quorum, and {_listed(lost)} may be running resources in another partition"
@@ -227,11 +229,11 @@ class _Found:
     def _unconnected_hosts(self, *, is_served: bool) -> tuple[str, ...]:
         """Return the remote nodes that last ran a needed part, and that are neither connected nor known to be lost."""
         if is_served:
-            confirmed = {_part_name(each) for each, node in self._sound if not is_connecting(node)}
-            return _once(node.name for each, node in self._sound if _part_name(each) not in confirmed)
+            confirmed = {_part_name(each) for each, node in self._healthy if not is_connecting(node)}
+            return _unique(node.name for each, node in self._healthy if _part_name(each) not in confirmed)
         if not self._cluster.quorate:
             return ()
-        return _once(
+        return _unique(
             node.name
             for node in self._cluster.nodes
             if node.unclean and not node.is_guest and node.connection is not None
@@ -239,9 +241,9 @@ class _Found:
             if any(entry.task in _BEGINNING for each in self._wanted for entry in self._entries(each, node))
         )
 
-    def _switched_off(self, plain: Service) -> Service:
+    def _stopped_on_request(self, plain: Service) -> Service:
         active = [each for each in self._all if each.found.running_on]
-        nodes = _listed(_once(node.name for each in active for node in each.found.running_on))
+        nodes = _listed(_unique(node.name for each in active for node in each.found.running_on))
         if not active:
             return replace(plain, state="off", text="is stopped on request")
         if any(each.found.blocked or not each.managed for each in active):
@@ -258,12 +260,12 @@ class _Found:
         return replace(plain, state="troubled" if why else "runs", text=text, cause=why)
 
     def _why_leaving(self) -> str:
-        managed = [(each, node) for each, node in self._sound if each.managed]
+        managed = [(each, node) for each, node in self._healthy if each.managed]
         if managed and _lacks_quorum(self._cluster) and self._cluster.quorum_policy != "freeze":
             needs = any(each.settings.requires for each, _ in managed)
             return "there is no quorum" if needs and self._cluster.quorum_policy != "demote" else ""
         leaving = [node for _, node in managed if node.shutdown or node.standby]
-        if not leaving or (self._resources[0].kind >= CLONE and len(leaving) < len(self._sound)):
+        if not leaving or (self._resources[0].kind >= CLONE and len(leaving) < len(self._healthy)):
             return ""
         return f"{leaving[0].name} {'shuts down' if leaving[0].shutdown else 'is in standby'}"
 
@@ -290,7 +292,7 @@ class _Found:
         newest = max(failures, key=lambda each: (each.entry.last_change or 0, each.entry.call_id, each.node.name))
         entry = newest.entry
         task = "probe" if entry.task == "monitor" and not entry.interval_ms else entry.task
-        said = failure_words(entry.exit_reason or "", entry.rc or 0, entry.status or 0)
+        said = failure_description(entry.exit_reason or "", entry.rc or 0, entry.status or 0)
         return f"{task} of {base_name(newest.resource_id)} failed on {newest.node.name}: {said}"
 
     def _entries(self, primitive: Resource, node: Node) -> tuple[HistoryEntry, ...]:
@@ -299,10 +301,10 @@ class _Found:
                 return history.entries
         return ()
 
-    def _away_since(self, missing: set[str]) -> int:
+    def _down_since(self, missing: set[str]) -> int:
         """Estimate when the outage began: at the first failure since the last start, or else at the last operation."""
         absent = {each.base_id: each for each in self._wanted if _part_name(each) in missing}
-        absent |= {each.id: each for each in _containers(self._resources[0]) if not _sound_nodes(each)}
+        absent |= {each.id: each for each in _containers(self._resources[0]) if not _healthy_nodes(each)}
         failed = [each.entry for name in absent for each in self._failures.get(name, ())]
         entries = [
             entry
@@ -331,14 +333,14 @@ class _Found:
             if node.connection is None or node.connection.outermost().kind != BUNDLE
         )
 
-    def _well_at(self) -> int:
+    def _last_healthy_at(self) -> int:
         """Estimate the latest time by which all monitored parts were still confirmed healthy.
 
         Monitors repeat at fixed intervals from their first run, and a monitor that exceeded its timeout would have been
         recorded.
         """
         newest: dict[str, int] = {}
-        for each, node in self._sound:
+        for each, node in self._healthy:
             for entry in self._entries(each, node):
                 if entry.interval_ms and entry.task == "monitor" and entry.status != PENDING and entry.last_change:
                     configured = find_operation(each, entry.task, entry.interval_ms, False)
@@ -351,7 +353,7 @@ class _Found:
         return min(newest.values(), default=0)
 
 
-def _sound_nodes(primitive: Resource) -> list[Node]:
+def _healthy_nodes(primitive: Resource) -> list[Node]:
     found = primitive.found
     if found.failed or found.start_pending or (_needs_promotion(primitive) and found.orig_role != PROMOTED):
         return []
@@ -374,16 +376,16 @@ def _lacks_quorum(cluster: Cluster) -> bool:
     return not cluster.quorate and cluster.quorum_policy != "ignore"
 
 
-class _Outlook:
+class _RecoveryForecast:
     """Determines from a transition how the cluster will recover the services that are down."""
 
     def __init__(self, cluster: Cluster, graph: Graph) -> None:
         self._cluster = cluster
         self._tops = {top.id: top for top in cluster.resources}
-        self._reached = _reached(graph)
+        self._reached = _reachable_actions(graph)
         self._unclean = tuple(node.name for node in cluster.nodes if node.unclean and cluster.options.fencing_enabled)
 
-    def of(self, service: Service) -> Service:
+    def refine(self, service: Service) -> Service:
         """Return the service with its refined state: being started, waiting, or staying down."""
         found = self._with_state(service)
         # A failure that neither began this outage nor prevents the start is not its cause.
@@ -394,21 +396,21 @@ class _Outlook:
         missing = [
             [each for each in wanted if _part_name(each) == part.name] for part in service.parts if not part.nodes
         ]
-        coming = [next(filter(None, map(self._coming, instances)), None) for instances in missing]
+        coming = [next(filter(None, map(self._recovery_action, instances)), None) for instances in missing]
         absent = [each for instances in missing for each in instances]
-        lost = _once(node.name for each in absent for node in each.found.running_on if node.name in self._unclean)
+        lost = _unique(node.name for each in absent for node in each.found.running_on if node.name in self._unclean)
         if lost or (self._unclean and all(coming) and any(each.needs_fencing for each in absent)):
             awaited = lost or self._unclean
             text = f"{'is considered' if lost else 'is'} down and is waiting for the fencing of {_listed(awaited)}"
             return replace(service, state="waits", text=text, awaited=awaited)
-        unasked = () if service.cause or service.is_found_down else self._unasked(absent)
+        unasked = () if service.cause or service.is_found_down else self._unprobed_nodes(absent)
         if all(coming) and self._awaited_connections:
             text = f"is down and is waiting for the connection to remote node {_listed(self._awaited_connections)}"
             return replace(service, state="waits", text=text, connecting=tuple(self._awaited_connections))
         if all(coming):
-            targets = _once(action.node.name for action in coming if action is not None and action.node is not None)
+            targets = _unique(action.node.name for action in coming if action is not None and action.node is not None)
             first = f"is being probed on {_listed(unasked)} and will then be" if unasked else "is down and is being"
-            text = f"{first} {self._doing(absent, targets)} {_listed(targets)}"
+            text = f"{first} {self._recovery_verb(absent, targets)} {_listed(targets)}"
             return replace(service, state="changing", text=text, targets=targets)
         if _lacks_quorum(self._cluster):
             return replace(service, state="waits", text="is down and is waiting for quorum")
@@ -417,7 +419,7 @@ class _Outlook:
             return replace(service, state="waits", text=text)
         if ticket := next(filter(None, (self._ticket(each, set()) for each in absent)), ""):
             return replace(service, state="waits", text=f"is down and is waiting for ticket {ticket}")
-        if any(each.found.blocked and not is_blocked_by_copies(each) for each in absent):
+        if any(each.found.blocked and not is_blocked_multiply_active(each) for each in absent):
             return replace(service, text="is blocked and needs attention")
         is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
         return replace(
@@ -435,7 +437,7 @@ class _Outlook:
             return []
         return [node.name for node in self._cluster.nodes if is_connecting(node)]
 
-    def _unasked(self, absent: list[Resource]) -> tuple[str, ...]:
+    def _unprobed_nodes(self, absent: list[Resource]) -> tuple[str, ...]:
         """Return the nodes that may be running all the missing parts, because they have not been probed yet."""
         nodes = [node for node in self._cluster.nodes if node.online or node.pending]
         for each in absent:
@@ -443,9 +445,9 @@ class _Outlook:
             probed = {action.node.index for action in probes if action.node is not None and action.flags & IN_GRAPH}
             known = {*each.found.known_on, *each.top().found.known_on}
             nodes = [node for node in nodes if node.index not in known and (node.pending or node.index in probed)]
-        return _once(node.name for node in nodes)
+        return _unique(node.name for node in nodes)
 
-    def _coming(self, primitive: Resource) -> Action | None:
+    def _recovery_action(self, primitive: Resource) -> Action | None:
         """Return the scheduled or pending action that starts or promotes a primitive, or None."""
         task = "promote" if _needs_promotion(primitive) else "start"
         found = primitive.found
@@ -456,7 +458,7 @@ class _Outlook:
                 return action
         return None
 
-    def _doing(self, absent: list[Resource], targets: tuple[str, ...]) -> str:
+    def _recovery_verb(self, absent: list[Resource], targets: tuple[str, ...]) -> str:
         if all(_needs_promotion(each) for each in absent):
             return "promoted on"
         before = {node.name for each in absent if not each.found.start_pending for node in each.found.running_on}
@@ -480,7 +482,7 @@ class _Outlook:
         return next(filter(None, (self._ticket(each, seen) for each in others if each.id not in seen)), "")
 
 
-def _reached(graph: Graph) -> set[int]:
+def _reachable_actions(graph: Graph) -> set[int]:
     """Return the ids of the actions that can eventually run, excluding those blocked by a loop or a missing input."""
     waiting: dict[int, list[int]] = {}
     lacking: dict[int, int] = {}
@@ -498,7 +500,7 @@ def _reached(graph: Graph) -> set[int]:
     return set(ready)
 
 
-def _once(names: Iterable[str]) -> tuple[str, ...]:
+def _unique(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(names))
 
 

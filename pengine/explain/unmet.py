@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.values.scalars import INFINITY
 from ipc.notice import Notices, state_topic
-from pengine.explain.obstacles import is_blocked_by_copies, lost_and_frozen
+from pengine.explain.obstacles import freezing_ticket_constraint, is_blocked_multiply_active
 from pengine.placement.colocations import this_with_colocations
 from pengine.run.actions import first_action
 from pengine.run.working import (
@@ -22,7 +22,7 @@ from pengine.vocabulary import (
 )
 
 
-def unmet_reasons(cluster: Cluster) -> Notices:
+def unrunnable_notices(cluster: Cluster) -> Notices:
     """Return a notice for each resource that is blocked, or that should be active but cannot start."""
     sentences: Notices = {}
     for resource in cluster.resources:
@@ -60,10 +60,10 @@ def _collect(cluster: Cluster, resource: Resource, sentences: Notices) -> None:
 
 def _why_blocked(cluster: Cluster, resource: Resource) -> str:
     """Describe why a resource is blocked: it lost a ticket, is active on several nodes, or has failed."""
-    ticket = lost_and_frozen(cluster, resource)
+    ticket = freezing_ticket_constraint(cluster, resource)
     if ticket is not None:
         return f"is unmanaged because ticket {ticket.ticket} was lost and constraint {ticket.id} has loss-policy=freeze"
-    if is_blocked_by_copies(resource):
+    if is_blocked_multiply_active(resource):
         places = ", ".join(node.name for node in resource.found.running_on)
         return f"is active on {places} at once and is blocked. Stop it manually on all but one of these nodes"
     return f"is blocked after a failure. Fix the cause, then run 'crm resource cleanup {resource.base_id}'"

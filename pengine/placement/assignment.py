@@ -8,15 +8,15 @@ from pengine.placement.colocation_scores import add_dependent_preferences
 from pengine.placement.colocations import add_colocation, this_with_colocations, with_this_colocations
 from pengine.placement.instances import distribute_instances, sort_by_number, sort_instances
 from pengine.placement.node_choice import find_guests, find_usable_nodes
-from pengine.placement.primitive_assignment import assign_primitive, print_scores_below
+from pengine.placement.primitive_assignment import assign_primitive, snapshot_scores_recursively
 from pengine.placement.promotion import add_promotion_scores, choose_promoted, make_unpromoted
 from pengine.placement.replica_roles import last_host, postpone_relocated_replicas
 from pengine.placement.unassignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
-from pengine.run.leaving_instances import Departure
+from pengine.run.leaving_instances import PartialClone
 from pengine.run.ledger import set_score
-from pengine.run.left_out import LeftOut, Place
-from pengine.run.printed_text import ORIGINAL, REMAINING, FreeCapacity, say
+from pengine.run.left_out import AssignmentKey, SkippedResources
+from pengine.run.printed_text import ORIGINAL, REMAINING, FreeCapacity, record_output
 from pengine.run.relations import Colocation
 from pengine.run.working import BundleReplica, Cluster, Node, Resource
 from pengine.status.failcounts import reaches_threshold
@@ -58,7 +58,7 @@ def assign_resources(cluster: Cluster) -> None:
     find_usable_nodes(cluster)
     find_guests(cluster)
     ranks = sort_resources(cluster) if cluster.options.placement_strategy != "default" else {}
-    _tell_capacities(cluster, ORIGINAL)
+    _record_capacities(cluster, ORIGINAL)
     if any(node.is_remote_kind for node in cluster.nodes):
         for resource in cluster.resources:
             if resource.is_connection:
@@ -68,11 +68,13 @@ def assign_resources(cluster: Cluster) -> None:
             if not (resource.is_connection and not resource.placement.unassigned):
                 assigner.assign(resource, None, True)
     else:
-        _assign_among(cluster, assigner, cluster.left_out, ranks)
-    _tell_capacities(cluster, REMAINING)
+        _assign_incrementally(cluster, assigner, cluster.left_out, ranks)
+    _record_capacities(cluster, REMAINING)
 
 
-def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut, ranks: dict[str, Place]) -> None:
+def _assign_incrementally(
+    cluster: Cluster, assigner: ClusterAssigner, left_out: SkippedResources, ranks: dict[str, AssignmentKey]
+) -> None:
     """Assign the resources of an incremental run, adding the load of each skipped resource at its usual turn.
 
     Record the placements in `Cluster.taken`.
@@ -81,13 +83,13 @@ def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut
     places = [
         None
         if resource.removed and not ranks
-        else left_out.place_of(resource.id, resource.priority, ranks.get(resource.id, ()))
+        else left_out.assignment_key(resource.id, resource.priority, ranks.get(resource.id, ()))
         for resource in cluster.resources
     ]  # computed first, because role assignment changes priorities
     for resource, place in zip(cluster.resources, places, strict=True):
         if resource.is_connection and not resource.placement.unassigned:
             continue
-        left_out.settle(nodes, place)
+        left_out.apply_load(nodes, place)
         before = [node.assigned_count for node in nodes]
         assigner.assign(resource, None, True)
         cluster.taken[resource.id] = {
@@ -95,28 +97,28 @@ def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut
             for node, count in zip(nodes, before, strict=True)
             if node.assigned_count != count
         }
-    left_out.settle(nodes, None)
+    left_out.apply_load(nodes, None)
 
 
-def _tell_capacities(cluster: Cluster, comment: str) -> None:
+def _record_capacities(cluster: Cluster, comment: str) -> None:
     for node in cluster.nodes:
         if not node.is_guest:  # guest nodes use the capacity of their hosts
-            say(cluster, FreeCapacity(comment, node.name, dict(node.utilization)))
+            record_output(cluster, FreeCapacity(comment, node.name, dict(node.utilization)))
 
 
 def add_internal_colocations(cluster: Cluster) -> None:
     """Add the implicit colocations of group members, and of resources with their containers or virtual machines."""
     for resource in list(cluster.resources):
-        _internal(cluster, resource)
+        _add_implicit_colocations(cluster, resource)
 
 
-def _internal(cluster: Cluster, resource: Resource) -> None:
+def _add_implicit_colocations(cluster: Cluster, resource: Resource) -> None:
     if resource.kind == CLONE and resource.settings.ordered:
         sort_by_number(resource)
     for child in resource.children:
-        _internal(cluster, child)
+        _add_implicit_colocations(cluster, child)
         if resource.kind == BUNDLE:
-            _tie_to_container(cluster, resource, child)
+            _colocate_with_container(cluster, resource, child)
     if resource.kind == GROUP and resource.settings.collocated:
         for earlier, later in zip(resource.children, resource.children[1:], strict=False):
             add_colocation(
@@ -157,7 +159,7 @@ def _prefers_remote_host(cluster: Cluster, container: Resource) -> bool:
     return cluster.state.as_run and any(node is previous or scores[node.index] > 0 for node in remotes)
 
 
-def _tie_to_container(cluster: Cluster, bundle: Resource, child: Resource) -> None:
+def _colocate_with_container(cluster: Cluster, bundle: Resource, child: Resource) -> None:
     for replica in bundle.replicas:
         if replica.ip is child:
             add_colocation(
@@ -197,7 +199,7 @@ def assign_group(
         return None
     group.placement.assigning = True
     group.found.orig_role = group.children[0].found.orig_role
-    print_scores_below(cluster, group, "group")
+    snapshot_scores_recursively(cluster, group, "group")
     first: Node | None = None
     for member in group.children:
         node = assigner.assign(member, prefer, stop_if_fail)
@@ -229,7 +231,7 @@ def assign_clone(
         assigner.assign(colocation.primary, prefer, stop_if_fail)
     for colocation in with_this_colocations(clone):
         add_dependent_preferences(cluster, clone, colocation)
-    print_scores_below(cluster, clone, "clone")
+    snapshot_scores_recursively(cluster, clone, "clone")
     clone.children = sort_instances(cluster, clone.children)
     clone.work.changes.count += 1
     clone.placement.in_order = False
@@ -242,7 +244,7 @@ def assign_clone(
     clone.placement.assigning = False
 
 
-def _assign_departing(clone: Resource, departure: Departure) -> None:
+def _assign_departing(clone: Resource, departure: PartialClone) -> None:
     """Assign a partially scheduled clone: promote the successors in place, and stop the other instances."""
     if clone.settings.promotable:
         make_unpromoted(clone)
@@ -269,7 +271,7 @@ def assign_bundle(cluster: Cluster, assigner: Assigner, bundle: Resource) -> Non
     recursively, after which the bundle counts as assigned.
     """
     bundle.placement.assigning = True
-    print_scores_below(cluster, bundle, "bundle")
+    snapshot_scores_recursively(cluster, bundle, "bundle")
     containers = sort_instances(cluster, bundle.instances())
     distribute_instances(
         cluster, assigner, bundle, containers, bundle.settings.clone_max, bundle.settings.clone_node_max

@@ -26,7 +26,7 @@ from pengine.placement.node_choice import (
     sorted_nodes,
 )
 from pengine.placement.unassignment import assign_nowhere
-from pengine.run.ledger import note_without_partner, replace_scores
+from pengine.run.ledger import record_missing_instance, replace_scores
 from pengine.run.relations import (
     Colocation,
 )
@@ -47,7 +47,7 @@ _POISON = -100 * INFINITY
 """A placeholder for a positive score that dependents made negative although that is not allowed. It becomes 1."""
 
 
-def single(value: float) -> float:
+def to_float32(value: float) -> float:
     """Round to single precision."""
     result: float = _FLOAT.unpack(_FLOAT.pack(value))[0]
     return result
@@ -55,7 +55,7 @@ def single(value: float) -> float:
 
 def score_factor(score: int) -> float:
     """Return a constraint's score as a fraction of INFINITY."""
-    return single(score / INFINITY)
+    return to_float32(score / INFINITY)
 
 
 def any_available(cluster: Cluster, scores: list[int]) -> bool:
@@ -153,7 +153,7 @@ def _add_chain(
                 target,
                 work,
                 colocation,
-                single(single(factor * colocation.score) / INFINITY),
+                to_float32(to_float32(factor * colocation.score) / INFINITY),
                 active=True,
                 nonnegative=nonnegative,
                 along_primaries=along_primaries,
@@ -174,7 +174,7 @@ def _add_one_source(
     factor: float,
     nonnegative: bool,
 ) -> list[int]:
-    wishes = _wishes(cluster, source, target, colocation)
+    wishes = _source_preferences(cluster, source, target, colocation)
     work = scores[:]
     deltas: dict[int, int] = {}
     for index, score in enumerate(scores):
@@ -185,7 +185,7 @@ def _add_one_source(
             continue
         delta = deltas.get(wish)
         if delta is None:
-            delta = deltas[wish] = _share(wish, factor)
+            delta = deltas[wish] = _weighted_preference(wish, factor)
         new = add_scores(delta, score)
         if nonnegative and new < 0:
             if score > 0:
@@ -197,16 +197,16 @@ def _add_one_source(
     return work
 
 
-def _share(wish: int, factor: float) -> int:
+def _weighted_preference(wish: int, factor: float) -> int:
     """Return a preference multiplied by its weight and rounded. A non-zero weight contributes at least one point."""
-    weighted = single(factor * single(wish))
+    weighted = to_float32(factor * to_float32(wish))
     delta = int(weighted - 0.5) if weighted < 0 else int(weighted + 0.5)
     if delta == 0:
         return 1 if factor > 0 else (-1 if factor < 0 else 0)
     return delta
 
 
-def _wishes(cluster: Cluster, source: Resource, target: Resource, colocation: Colocation) -> list[int]:
+def _source_preferences(cluster: Cluster, source: Resource, target: Resource, colocation: Colocation) -> list[int]:
     """Return, for each node, the source's best score among available nodes with the same colocation attribute."""
     scores = source.placement.allowed.scores
     parent = source.parent
@@ -392,7 +392,7 @@ def _apply_for_clone(cluster: Cluster, dependent: Resource, clone: Resource, col
         if partner is not None:
             return apply_colocation(cluster, dependent, partner, colocation)
         if colocation.score >= INFINITY:
-            note_without_partner(cluster, dependent, clone, colocation.id)
+            record_missing_instance(cluster, dependent, clone, colocation.id)
             assign_nowhere(dependent)
         return 0
     if colocation.score >= INFINITY:
@@ -416,7 +416,7 @@ def _apply_for_bundle(cluster: Cluster, dependent: Resource, bundle: Resource, c
         if container is not None:
             return apply_colocation(cluster, dependent, container, colocation)
         if colocation.score >= INFINITY:
-            note_without_partner(cluster, dependent, bundle, colocation.id)
+            record_missing_instance(cluster, dependent, bundle, colocation.id)
             assign_nowhere(dependent)
         return 0
     allowed: set[int] = set()

@@ -204,11 +204,11 @@ def _collect_with_this(resource: Resource, origin: Resource, found: list[Colocat
         _add_list(found, resource.with_this, primary_side=False)
         if resource.parent is not None:
             _collect_with_this(resource.parent, origin, found)
-    elif resource.kind == BUNDLE and _speaks_for(resource, origin):
+    elif resource.kind == BUNDLE and _applies_to_child(resource, origin):
         _add_list(found, resource.with_this, primary_side=False)
 
 
-def _speaks_for(bundle: Resource, origin: Resource) -> bool:
+def _applies_to_child(bundle: Resource, origin: Resource) -> bool:
     """Return whether a bundle's colocations apply to a child. They affect container placement and promotion."""
     if origin is bundle or any(replica.container is origin for replica in bundle.replicas):
         return True
@@ -243,7 +243,7 @@ def _collect_this_with(resource: Resource, origin: Resource, found: list[Colocat
         _add_list(found, resource.this_with, primary_side=True)
         if resource.parent is not None:
             _collect_this_with(resource.parent, origin, found)
-    elif resource.kind == BUNDLE and _speaks_for(resource, origin):
+    elif resource.kind == BUNDLE and _applies_to_child(resource, origin):
         _add_list(found, resource.this_with, primary_side=True)
 
 

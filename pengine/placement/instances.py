@@ -15,7 +15,7 @@ from pengine.placement.colocation_scores import (
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.replica_roles import last_host
 from pengine.placement.unassignment import unassign
-from pengine.run.ledger import ban_everywhere, ban_from, note_restored
+from pengine.run.ledger import ban_everywhere, ban_from, record_rollback
 from pengine.run.working import (
     Cluster,
     Node,
@@ -297,7 +297,7 @@ def _save_tables(resource: Resource) -> list[Table]:
 
 def _restore_tables(cluster: Cluster, resource: Resource, tables: list[Table], position: int = 0) -> int:
     """Restore the saved score tables of a resource and its descendants, and record the rollback in the ledger."""
-    note_restored(cluster, resource, tables[position].scores)
+    record_rollback(cluster, resource, tables[position].scores)
     resource.placement.allowed = tables[position].copy()
     position += 1
     for child in resource.children:

@@ -24,7 +24,7 @@ from pengine.run.working import (
     Node,
     Resource,
 )
-from pengine.status.failcounts import is_being_forgotten, reaches_threshold
+from pengine.status.failcounts import is_being_cleared, reaches_threshold
 from pengine.vocabulary import (
     ABSENT,
     BUNDLE,
@@ -289,7 +289,7 @@ def _apply_stickiness(cluster: Cluster, resource: Resource) -> None:
 def _apply_failures(cluster: Cluster, resource: Resource, node: Node) -> None:
     for child in resource.children:
         _apply_failures(cluster, child, node)
-    if resource.kind != PRIMITIVE or is_being_forgotten(cluster, resource, node):
+    if resource.kind != PRIMITIVE or is_being_cleared(cluster, resource, node):
         return
     count = reaches_threshold(cluster, resource, node)
     if count:
@@ -324,7 +324,7 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
         node = resource.found.running_on[0]
         if node.shutdown and not node.unclean:
             resource.found.lock_node = node
-            resource.found.lock_time = score_time(node.attributes.get("shutdown"), cluster.now)
+            resource.found.lock_time = shutdown_time(node.attributes.get("shutdown"), cluster.now)
             limit = cluster.options.shutdown_lock_limit_s
             if limit:
                 cluster.context.note_recheck(resource.found.lock_time + limit + 1)
@@ -335,7 +335,7 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
             ban(cluster, resource, node, "shutdown-lock", resource.found.lock_node.name)
 
 
-def score_time(text: str | None, now: int) -> int:
+def shutdown_time(text: str | None, now: int) -> int:
     """Return the time in a node's shutdown attribute, or `now` if the value is not a timestamp."""
     if text is None or not is_number(text):
         return now

@@ -142,7 +142,7 @@ def _instance_on(
     attribute: str | None,
 ) -> Resource | None:
     by_attribute = attribute is not None and attribute != "#uname"
-    candidates = clone.instances() if by_attribute else _placed(clone, current).get(node.index, _NOBODY)
+    candidates = clone.instances() if by_attribute else _placed(clone, current).get(node.index, _NO_INSTANCES)
     for instance in candidates:
         if role != UNKNOWN and role_of(instance, current) != role:
             continue
@@ -162,7 +162,7 @@ def _instance_on(
     return None
 
 
-_NOBODY: list[Resource] = []
+_NO_INSTANCES: list[Resource] = []
 
 
 def _placed(clone: Resource, current: bool) -> dict[int, list[Resource]]:

@@ -21,7 +21,7 @@ from pengine.placement.node_choice import (
 from pengine.placement.unassignment import cancel_start, unassign
 from pengine.placement.utilization import ban_insufficient_nodes
 from pengine.run.ledger import ban_everywhere, replace_scores
-from pengine.run.printed_text import Use, say
+from pengine.run.printed_text import CapacityUse, record_output
 from pengine.run.relations import (
     Colocation,
 )
@@ -65,13 +65,13 @@ def assign_primitive(
         and cluster.quorum_policy == "freeze"
     ):
         resource.placement.next_role = resource.found.orig_role
-    print_scores(cluster, resource, "primitive")
+    snapshot_scores(cluster, resource, "primitive")
     if cluster.options.fencing_enabled and not cluster.fence_device_exists:
         resource.managed = False
     if not resource.managed:
-        _keep(cluster, resource, stop_if_fail)
+        _assign_unmanaged(cluster, resource, stop_if_fail)
     elif cluster.options.stop_all_resources:
-        record(cluster, resource, None, forced=True, stop_if_fail=True)
+        assign_to_node(cluster, resource, None, forced=True, stop_if_fail=True)
     else:
         if cluster.options.placement_strategy != "default":
             most_capable = ban_insufficient_nodes(cluster, resource)
@@ -80,15 +80,15 @@ def assign_primitive(
     is_unplaced = resource.is_connection and resource.managed and resource.placement.assigned is None
     if is_unplaced and (member := evacuating_member(cluster, resource)) is not None:
         resource.placement.next_role = STARTED
-        record(cluster, resource, member, forced=True, stop_if_fail=stop_if_fail)
+        assign_to_node(cluster, resource, member, forced=True, stop_if_fail=stop_if_fail)
     resource.placement.assigning = False
-    if resource.is_connection and not _is_awaited(cluster, resource):
+    if resource.is_connection and not _is_lost_and_drained(cluster, resource):
         _update_remote_node(cluster, resource)
     return resource.placement.assigned
 
 
 def _apply_colocations(cluster: Cluster, assigner: Assigner, resource: Resource, stop_if_fail: bool) -> None:
-    if not _is_tied(resource):
+    if not _may_have_colocations(resource):
         return
     as_dependent = this_with_colocations(resource)
     as_primary = with_this_colocations(resource)
@@ -101,7 +101,7 @@ def _apply_colocations(cluster: Cluster, assigner: Assigner, resource: Resource,
                 add_dependent_preferences(cluster, resource, colocation)
 
 
-def _is_tied(resource: Resource) -> bool:
+def _may_have_colocations(resource: Resource) -> bool:
     """Return whether any colocation may apply to a resource or its ancestors. This is a cheap pre-check."""
     current: Resource | None = resource
     while current is not None:
@@ -125,11 +125,11 @@ def apply_as_dependent(
         replace_scores(cluster, resource, saved, "rollback", colocation.id)
 
 
-def _keep(cluster: Cluster, resource: Resource, stop_if_fail: bool) -> None:
+def _assign_unmanaged(cluster: Cluster, resource: Resource, stop_if_fail: bool) -> None:
     """Assign an unmanaged resource to its current node and role."""
     resource.placement.next_role = resource.found.orig_role
     node = current_node(resource)
-    record(cluster, resource, node, forced=True, stop_if_fail=stop_if_fail)
+    assign_to_node(cluster, resource, node, forced=True, stop_if_fail=stop_if_fail)
     if node is not None:
         resource.placement.assigned_score = node.score
 
@@ -140,7 +140,7 @@ def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_
     current = current_node(resource)
     ranked = best_nodes(cluster, scores, current)
     if not ranked:
-        record(cluster, resource, None, forced=False, stop_if_fail=stop_if_fail)
+        assign_to_node(cluster, resource, None, forced=False, stop_if_fail=stop_if_fail)
         return
     best = ranked[0]
     best_score = scores[best.index]
@@ -170,7 +170,7 @@ def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_
     cluster.ledger.choose(resource.id, chosen.index, rule, tied)
     if tied and rule == "score" and best_score >= 0:
         cluster.asked_for_load.add(resource.outermost().id)
-    record(cluster, resource, chosen, forced=False, stop_if_fail=stop_if_fail)
+    assign_to_node(cluster, resource, chosen, forced=False, stop_if_fail=stop_if_fail)
 
 
 def _tied(ranked: list[Node], scores: list[int]) -> tuple[tuple[int, int], ...]:
@@ -183,11 +183,13 @@ def _tied(ranked: list[Node], scores: list[int]) -> tuple[tuple[int, int], ...]:
     )
 
 
-def record(cluster: Cluster, resource: Resource, node: Node | None, *, forced: bool, stop_if_fail: bool) -> None:
+def assign_to_node(
+    cluster: Cluster, resource: Resource, node: Node | None, *, forced: bool, stop_if_fail: bool
+) -> None:
     """Assign a resource and its descendants to a node, or to no node, and update the node's load and capacity."""
     if resource.kind != PRIMITIVE:
         for child in resource.children:
-            record(cluster, child, node, forced=forced, stop_if_fail=stop_if_fail)
+            assign_to_node(cluster, child, node, forced=forced, stop_if_fail=stop_if_fail)
         return
     if node is not None and not forced:
         score = resource.placement.allowed.scores[node.index]
@@ -211,12 +213,12 @@ def record(cluster: Cluster, resource: Resource, node: Node | None, *, forced: b
     for name, value in resource.utilization.items():
         # A capacity that the node does not declare stays at 0 instead of becoming negative.
         node.utilization[name] = node.utilization[name] - value if name in node.utilization else 0
-    say(cluster, Use(resource.id, node.name, resource.utilization))
+    record_output(cluster, CapacityUse(resource.id, node.name, resource.utilization))
 
 
-def _is_awaited(cluster: Cluster, connection: Resource) -> bool:
+def _is_lost_and_drained(cluster: Cluster, connection: Resource) -> bool:
     node = cluster.node_by_id.get(connection.id.lower())
-    return cluster.state.as_run and node is not None and node.is_awaited
+    return cluster.state.as_run and node is not None and node.is_lost_and_drained
 
 
 def _update_remote_node(cluster: Cluster, connection: Resource) -> None:
@@ -232,17 +234,17 @@ def _update_remote_node(cluster: Cluster, connection: Resource) -> None:
     find_usable_nodes(cluster)
 
 
-def print_scores(cluster: Cluster, resource: Resource, function: str) -> None:
+def snapshot_scores(cluster: Cluster, resource: Resource, function: str) -> None:
     """Save a snapshot of a resource's scores for `crm_simulate --show-scores`."""
     if resource.removed:
         return
     cluster.score_rows.append(ScoreRow(f"pcmk__{function}_assign", resource.id, resource.placement.allowed.scores[:]))
 
 
-def print_scores_below(cluster: Cluster, resource: Resource, function: str) -> None:
+def snapshot_scores_recursively(cluster: Cluster, resource: Resource, function: str) -> None:
     """Save snapshots of the scores of a resource and its descendants."""
     if resource.removed:
         return
-    print_scores(cluster, resource, function)
+    snapshot_scores(cluster, resource, function)
     for child in resource.children:
-        print_scores_below(cluster, child, function)
+        snapshot_scores_recursively(cluster, child, function)

@@ -148,7 +148,7 @@ def choose_promoted(cluster: Cluster, clone: Resource) -> None:
     promoted = 0
     untracked = count_untracked_containers(cluster, clone)
     for instance in clone.children:
-        _print_promotion(cluster, instance)
+        _snapshot_promotion_score(cluster, instance)
         if (promoted >= clone.settings.promoted_max and clone.managed) or instance.placement.promotion_priority < 0:
             _set_unpromoted(instance)
             continue
@@ -284,7 +284,7 @@ def _role_on_assigned_node(cluster: Cluster, instance: Resource) -> int:
     return STOPPED if moves and cluster.state.as_run else role_of(instance, True)
 
 
-def _print_promotion(cluster: Cluster, instance: Resource) -> None:
+def _snapshot_promotion_score(cluster: Cluster, instance: Resource) -> None:
     node = single_node(instance)
     name = node.name if node is not None else None
     cluster.score_rows.append(ScoreRow(PROMOTION_ROW, instance.id, [instance.placement.promotion_priority], name))

@@ -57,14 +57,14 @@ def _add(cluster: Cluster, definition: TicketDefinition, resource: Resource, rol
     resource.tickets.append(constraint)
     granted, standby = cluster.tickets.get(definition.ticket, (False, False))
     if not granted or standby:
-        _withhold(cluster, resource, constraint, granted)
+        _apply_loss_policy(cluster, resource, constraint, granted)
 
 
-def _withhold(cluster: Cluster, resource: Resource, constraint: TicketConstraint, granted: bool) -> None:
+def _apply_loss_policy(cluster: Cluster, resource: Resource, constraint: TicketConstraint, granted: bool) -> None:
     """Apply the loss policy of a revoked or standby ticket to a resource and its descendants."""
     if resource.children:
         for child in resource.children:
-            _withhold(cluster, child, constraint, granted)
+            _apply_loss_policy(cluster, child, constraint, granted)
         return
     policy, role = constraint.loss_policy, constraint.role
     if granted or not resource.found.running_on:

@@ -19,7 +19,7 @@ from pengine.placement.node_choice import (
     sort_nodes,
 )
 from pengine.run.ledger import ban
-from pengine.run.left_out import Place, Standing
+from pengine.run.left_out import AssignmentKey, RankingScores
 from pengine.run.working import (
     Cluster,
     Node,
@@ -34,7 +34,7 @@ from pengine.vocabulary import (
 )
 
 
-def has_room(node: Node, needs: dict[str, int]) -> bool:
+def has_capacity(node: Node, needs: dict[str, int]) -> bool:
     """Return whether a node has enough free capacity for every utilization attribute in `needs`."""
     return all(node.utilization.get(name, 0) >= value for name, value in needs.items())
 
@@ -51,7 +51,7 @@ def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
     short = {node for name, value in needs.items() for node in usable if node.utilization.get(name, 0) < value}
     too_small = [node for node in usable if node in short] if short else []
     if len(too_small) == len(usable):
-        too_small = [node for node in usable if not has_room(node, resource.utilization)]
+        too_small = [node for node in usable if not has_capacity(node, resource.utilization)]
         for node in usable:
             if best is None or compare_capacities(node, best) < 0:
                 best = node
@@ -134,7 +134,7 @@ def _add_needs(resource: Resource, counted: list[Resource], needs: dict[str, int
 # Assignment order
 
 
-def sort_resources(cluster: Cluster) -> dict[str, Place]:
+def sort_resources(cluster: Cluster) -> dict[str, AssignmentKey]:
     """Sort the top-level resources into the assignment order of a placement strategy, and return their ranks."""
     indices = list(range(len(cluster.nodes_by_index)))
     global_scores = [node.score for node in cluster.nodes_by_index]
@@ -142,7 +142,7 @@ def sort_resources(cluster: Cluster) -> dict[str, Place]:
     order = [node.index for node in nodes]
     ranked = []
     for resource in cluster.resources:
-        standing = cluster.standings[resource.id] = _standing(cluster, resource)
+        standing = cluster.standings[resource.id] = _ranking_scores(cluster, resource)
         ranked.append((standing.rank(order, cluster.usable), resource))
     ranked.sort(key=lambda each: (-each[1].priority, each[0]))
     cluster.resources = [resource for _, resource in ranked]
@@ -151,7 +151,7 @@ def sort_resources(cluster: Cluster) -> dict[str, Place]:
     return {resource.id: rank for rank, resource in ranked}
 
 
-def _standing(cluster: Cluster, resource: Resource) -> Standing:
+def _ranking_scores(cluster: Cluster, resource: Resource) -> RankingScores:
     own = resource.children[-1] if resource.kind == GROUP else resource
     table = _fresh_table(cluster, resource, own)
     scores = [MINUS_INFINITY if score == ABSENT else score for score in table]
@@ -160,7 +160,7 @@ def _standing(cluster: Cluster, resource: Resource) -> Standing:
     follows = bool(colocations) and all(
         score == MINUS_INFINITY for score, usable in zip(scores, cluster.usable, strict=True) if not usable
     )
-    return Standing(_score_on(table, current_node(resource)), scores, follows)
+    return RankingScores(_score_on(table, current_node(resource)), scores, follows)
 
 
 def _fresh_table(cluster: Cluster, resource: Resource, own: Resource) -> list[int]:

@@ -8,17 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pengine.run.left_out import Claim, LeftOutResource, Place
+from pengine.run.left_out import AssignmentKey, CapacityClaim, SkippedResource
 from pengine.run.working import Cluster, Resource
 from pengine.vocabulary import CLONE, GROUP, PRIMITIVE
 
 
-def room_only_shrinks(cluster: Cluster) -> bool:
+def capacity_only_decreases(cluster: Cluster) -> bool:
     """Return whether no resource has a negative utilization, so that free capacity only decreases during a run."""
     return all(value >= 0 for resource in cluster.by_id.values() for value in resource.utilization.values())
 
 
-def claiming(cluster: Cluster, members: list[Resource], places: list[Place]) -> list[LeftOutResource] | None:
+def capacity_placeholders(
+    cluster: Cluster, members: list[Resource], places: list[AssignmentKey]
+) -> list[SkippedResource] | None:
     """Return placeholders that reserve capacity for a component's top-level resources, or None if it cannot
     be skipped.
     """
@@ -29,7 +31,7 @@ def claiming(cluster: Cluster, members: list[Resource], places: list[Place]) -> 
     for resource, place in zip(members, places, strict=True):
         taken: dict[int, int] = {}
         used: dict[int, dict[str, int]] = {}
-        for primitive in _below(resource):
+        for primitive in _self_and_descendants(resource):
             if primitive.kind == PRIMITIVE and (node := primitive.placement.assigned) is not None:
                 taken[node.index] = taken.get(node.index, 0) + 1
                 there = used.setdefault(node.index, {})
@@ -40,8 +42,8 @@ def claiming(cluster: Cluster, members: list[Resource], places: list[Place]) -> 
         if resource.kind == CLONE and any(standing.scores[index] != standing.here for index in taken):
             return None
         load_points = frozenset(cluster.load_points.get(resource.id, ()))
-        claim = Claim(standing, used if any(used.values()) else {}, primaries.get(resource.id), load_points)
-        found.append(LeftOutResource(resource.id, place, taken, claim))
+        claim = CapacityClaim(standing, used if any(used.values()) else {}, primaries.get(resource.id), load_points)
+        found.append(SkippedResource(resource.id, place, taken, claim))
     return found
 
 
@@ -49,7 +51,7 @@ def _primaries(members: list[Resource]) -> dict[str, str] | None:
     """Return each resource's colocation primary, or None if the order of assignment could affect the placement."""
     primaries: dict[str, str] = {}
     for member in members:
-        for resource in _below(member):
+        for resource in _self_and_descendants(member):
             if resource.kind == GROUP and not resource.settings.collocated:
                 return None
             for colocation in (each for each in resource.this_with if each.explicit):
@@ -69,7 +71,7 @@ def _primaries(members: list[Resource]) -> dict[str, str] | None:
     return primaries
 
 
-def _below(resource: Resource) -> Iterator[Resource]:
+def _self_and_descendants(resource: Resource) -> Iterator[Resource]:
     yield resource
     for child in resource.children:
-        yield from _below(child)
+        yield from _self_and_descendants(child)

@@ -65,14 +65,14 @@ class Components:
             _add_primitives(definition, component.primitives)
             component.steady = component.steady and _is_steady(definition)
         for constraint, owners in named:
-            self.constraints.append((constraint, self._place(constraint, owners)))
+            self.constraints.append((constraint, self._add_constraint(constraint, owners)))
 
-    def of(self, name: str) -> Component | None:
+    def containing(self, name: str) -> Component | None:
         """Return the component that contains a resource or clone instance, or None."""
         owner = self._owner.get(name) or self._owner.get(base_name(name))
         return self.all[self._find(owner)] if owner is not None else None
 
-    def same_everywhere(self, other: Components) -> bool:
+    def same_global_constraints(self, other: Components) -> bool:
         """Return whether both configurations have the same constraints outside any component, such as patterns."""
         return _same(
             [item for item, component in self.constraints if component is None],
@@ -112,7 +112,7 @@ class Components:
                 first, second = sorted((one, other), key=self.positions.__getitem__)
                 self._root[second] = first
 
-    def _place(self, constraint: ConstraintDefinition, owners: list[str | None]) -> str | None:
+    def _add_constraint(self, constraint: ConstraintDefinition, owners: list[str | None]) -> str | None:
         """Add a constraint to its component and return the component's name, or None if it has no component."""
         known = [owner for owner in owners if owner is not None]
         if not known:

@@ -9,22 +9,24 @@ import msgspec
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import INFINITY, score_or
 from pengine.document.constraints import LocationDefinition
-from pengine.resting.claims import claiming, room_only_shrinks
+from pengine.resting.claims import capacity_only_decreases, capacity_placeholders
 from pengine.resting.components import Component, Components
-from pengine.resting.succession import Succession
-from pengine.run.leaving_instances import Departure
-from pengine.run.left_out import LeftOutResource, Place
+from pengine.resting.succession import PromotionCandidates
+from pengine.run.leaving_instances import PartialClone
+from pengine.run.left_out import AssignmentKey, SkippedResource
 from pengine.run.working import Cluster, Node, Resource, is_ban
 from pengine.status.failcounts import expected_rc
 from pengine.vocabulary import CLONE, GROUP, PRIMITIVE
 
-FRAGILE, STURDY, EVERYWHERE, LOOSE = 0, 1, 2, 3
+NEEDS_RESCHEDULING, STABLE_PLACEMENT, CLONE_ON_ALL_NODES, INDEPENDENT_INSTANCES = 0, 1, 2, 3
 """How a cached component is affected when a node becomes unavailable.
 
-- `FRAGILE`: it must always be rescheduled.
-- `STURDY`: it is unaffected unless it has a resource on that node.
-- `EVERYWHERE`: it is a clone with an instance on every node. It is unaffected if that node's instance needs no stop.
-- `LOOSE`: like `EVERYWHERE`, but the instance can also be stopped without rescheduling the others.
+- `NEEDS_RESCHEDULING`: it must always be rescheduled.
+- `STABLE_PLACEMENT`: it is unaffected unless it has a resource on that node.
+- `CLONE_ON_ALL_NODES`: it is a clone with an instance on every node. It is unaffected if that node's instance needs no
+  stop.
+- `INDEPENDENT_INSTANCES`: like `CLONE_ON_ALL_NODES`, but the instance can also be stopped without rescheduling the
+  others.
 """
 
 
@@ -48,7 +50,7 @@ class NodeFacts(msgspec.Struct):
     unclean: bool
 
     @classmethod
-    def of(cls, node: Node) -> NodeFacts:
+    def from_node(cls, node: Node) -> NodeFacts:
         """Return a snapshot of the node's current state."""
         return cls(*[getattr(node, name) for name in cls.__struct_fields__])
 
@@ -56,7 +58,7 @@ class NodeFacts(msgspec.Struct):
         """Return whether this is a remote, guest or bundle node."""
         return self.kind != "cluster"
 
-    def answers(self) -> bool:
+    def can_be_probed(self) -> bool:
         """Return whether resources can be probed on the node."""
         return self.online and not self.unclean
 
@@ -65,12 +67,12 @@ class NodeFacts(msgspec.Struct):
         return self.online and not (self.shutdown or self.unclean or self.standby or self.maintenance)
 
 
-class Rest:
+class SettledComponent:
     """A cached component that is already in its desired state.
 
     `by_load` is true if its placement may depend on the number of resources per node. `strength` classifies how the
-    loss of a node affects it (see `FRAGILE`). `leaving` holds the indices of the nodes on which a clone instance must
-    still stop. `succession` holds the promoted instances and their successors.
+    loss of a node affects it (see `NEEDS_RESCHEDULING`). `leaving` holds the indices of the nodes on which a clone
+    instance must still stop. `succession` holds the promoted instances and their successors.
     """
 
     __slots__ = ("by_load", "component", "heirs", "leaving", "left_out", "strength", "succession")
@@ -78,10 +80,10 @@ class Rest:
     def __init__(
         self,
         component: Component,
-        left_out: list[LeftOutResource],
+        left_out: list[SkippedResource],
         by_load: bool,
         strength: int,
-        succession: Succession,
+        succession: PromotionCandidates,
         leaving: frozenset[int] = _NONE,
     ) -> None:
         self.component = component
@@ -90,7 +92,7 @@ class Rest:
         self.strength = strength
         self.succession = succession
         self.leaving = leaving
-        self.heirs = succession.heirs(left_out[0].taken) if strength == LOOSE else _NONE
+        self.heirs = succession.successors(left_out[0].taken) if strength == INDEPENDENT_INSTANCES else _NONE
         """The indices of the nodes whose instance is promoted to replace a stopping or lost one."""
 
     @property
@@ -98,7 +100,7 @@ class Rest:
         """The indices of the nodes on which an instance must be stopped or promoted."""
         return self.leaving | self.heirs
 
-    def departure(self, order: Sequence[int]) -> Departure:
+    def departure(self, order: Sequence[int]) -> PartialClone:
         """Return the clone instances that must be stopped or promoted.
 
         `order` lists the node indices in the order in which their histories are read.
@@ -107,14 +109,14 @@ class Rest:
         tasks: tuple[str, ...] = ("start", "stop") if len(staying) > len(self.heirs) else ()
         if self.succession.promoted.intersection(staying):
             tasks = ("start", "stop", "promote", "demote")
-        return Departure(self.leaving, staying, order, self.heirs, tasks)
+        return PartialClone(self.leaving, staying, order, self.heirs, tasks)
 
-    def without(self, gone: list[NodeFacts], *, fencing: bool) -> Rest | None:
+    def without(self, gone: list[NodeFacts], *, fencing: bool) -> SettledComponent | None:
         """Return the cache entry updated for unavailable nodes, or None if the component must be rescheduled.
 
         `fencing` indicates whether fencing is enabled.
         """
-        if self.by_load or self.strength == FRAGILE:
+        if self.by_load or self.strength == NEEDS_RESCHEDULING:
             return None
         indices = {node.index for node in gone}
         if not self.leaving and all(indices.isdisjoint(one.taken) for one in self.left_out):
@@ -124,63 +126,71 @@ class Rest:
             if node.index not in leaving and not any(node.index in one.taken for one in self.left_out):
                 continue
             leaving.discard(node.index)
-            if self.strength < EVERYWHERE:
+            if self.strength < CLONE_ON_ALL_NODES:
                 return None
-            if node.index in self.succession.promoted and (self.strength != LOOSE or not self.succession.is_settled):
+            if node.index in self.succession.promoted and (
+                self.strength != INDEPENDENT_INSTANCES or not self.succession.is_settled
+            ):
                 return None
             if not fencing and not node.online:
                 continue  # without fencing, an instance on an offline node needs no action
-            if self.strength != LOOSE or not ((node.online and not node.pending) or node.unclean):
+            if self.strength != INDEPENDENT_INSTANCES or not ((node.online and not node.pending) or node.unclean):
                 return None
             leaving.add(node.index)
         left_out = [one.without(indices) for one in self.left_out]
-        return Rest(self.component, left_out, self.by_load, self.strength, self.succession, frozenset(leaving))
+        return SettledComponent(
+            self.component, left_out, self.by_load, self.strength, self.succession, frozenset(leaving)
+        )
 
-    def released(self, index: int) -> Rest:
+    def released(self, index: int) -> SettledComponent:
         """Return the cache entry updated for a node on which the stopping instance no longer has a history."""
         leaving = self.leaving - {index}
-        return Rest(self.component, self.left_out, self.by_load, self.strength, self.succession, leaving)
+        return SettledComponent(self.component, self.left_out, self.by_load, self.strength, self.succession, leaving)
 
 
-def rests_of(
-    cluster: Cluster, components: Components, known: dict[str, Rest], nodes: list[NodeFacts]
-) -> dict[str, Rest]:
+def settled_components(
+    cluster: Cluster, components: Components, known: dict[str, SettledComponent], nodes: list[NodeFacts]
+) -> dict[str, SettledComponent]:
     """Return the components of a completed run that can be cached, by name. Those in `known` are already cached."""
-    if not _may_remember(cluster, components):
+    if not _may_cache(cluster, components):
         return {}
-    uneasy = _uneasy(cluster, components)
-    found: dict[str, Rest] = {}
+    uneasy = _uncacheable_components(cluster, components)
+    found: dict[str, SettledComponent] = {}
     for name, component in components.all.items():
         if name in known or uneasy is None or name in uneasy or not component.steady:
             continue
         resources = [cluster.by_id.get(definition.id) for definition in component.resources]
-        members = [resource for resource in resources if resource is not None and resource.work.resting]
+        members = [resource for resource in resources if resource is not None and resource.work.settled]
         if len(members) < len(resources) or any(_is_device(resource) for resource in members):
             continue
-        left_out = _left_out(cluster, components, members)
+        left_out = _placeholders(cluster, components, members)
         if left_out is None:
             continue
         by_load = any(resource.id in cluster.asked_for_load for resource in members)
-        strength = _strength(component, members, left_out[0].taken, nodes)
-        if strength == FRAGILE and cluster.options.placement_strategy != "default":
+        strength = _node_loss_class(component, members, left_out[0].taken, nodes)
+        if strength == NEEDS_RESCHEDULING and cluster.options.placement_strategy != "default":
             continue  # its placement may depend on the free capacity of other nodes
-        if strength == EVERYWHERE and _is_loose(cluster, members[0]):
-            strength = LOOSE
-        found[name] = Rest(component, left_out, by_load, strength, Succession(members[0]))
+        if strength == CLONE_ON_ALL_NODES and _has_independent_instances(cluster, members[0]):
+            strength = INDEPENDENT_INSTANCES
+        found[name] = SettledComponent(component, left_out, by_load, strength, PromotionCandidates(members[0]))
     return found
 
 
-def _left_out(cluster: Cluster, components: Components, members: list[Resource]) -> list[LeftOutResource] | None:
-    places: list[Place] = [(-score_or(one.meta.get("priority")), components.positions[one.id]) for one in members]
+def _placeholders(cluster: Cluster, components: Components, members: list[Resource]) -> list[SkippedResource] | None:
+    places: list[AssignmentKey] = [
+        (-score_or(one.meta.get("priority")), components.positions[one.id]) for one in members
+    ]
     if cluster.options.placement_strategy != "default":
-        return claiming(cluster, members, places)
-    return [LeftOutResource(one.id, at, cluster.taken.get(one.id, {})) for one, at in zip(members, places, strict=True)]
+        return capacity_placeholders(cluster, members, places)
+    return [SkippedResource(one.id, at, cluster.taken.get(one.id, {})) for one, at in zip(members, places, strict=True)]
 
 
-def _strength(component: Component, members: list[Resource], taken: dict[int, int], nodes: list[NodeFacts]) -> int:
+def _node_loss_class(
+    component: Component, members: list[Resource], taken: dict[int, int], nodes: list[NodeFacts]
+) -> int:
     """Classify how the loss of a node affects a component. `taken` is the placement of its first resource."""
-    if all(_is_sturdy(resource) for resource in members):
-        return STURDY
+    if all(_has_stable_placement(resource) for resource in members):
+        return STABLE_PLACEMENT
     clone = members[0]
     everywhere = (
         len(members) == 1
@@ -188,14 +198,14 @@ def _strength(component: Component, members: list[Resource], taken: dict[int, in
         and not (clone.settings.unique or clone.this_with or clone.with_this)
         and clone.settings.clone_node_max == 1
         and all(isinstance(constraint, LocationDefinition) for constraint in component.constraints)
-        and _has_no_dislikes(clone)
-        and all(_is_sturdy(instance) for instance in clone.children)
+        and _has_no_finite_negative_scores(clone)
+        and all(_has_stable_placement(instance) for instance in clone.children)
         and all(node.index in taken for node in nodes if node.usable())
     )
-    return EVERYWHERE if everywhere else FRAGILE
+    return CLONE_ON_ALL_NODES if everywhere else NEEDS_RESCHEDULING
 
 
-def _is_loose(cluster: Cluster, clone: Resource) -> bool:
+def _has_independent_instances(cluster: Cluster, clone: Resource) -> bool:
     """Return whether one instance of a clone can be stopped without scheduling the others.
 
     Instance numbers are predictable only if there is one instance per node and all histories are read in one pass.
@@ -211,10 +221,10 @@ def _is_loose(cluster: Cluster, clone: Resource) -> bool:
 
 def node_facts(cluster: Cluster) -> list[NodeFacts]:
     """Return a snapshot of every node's state. Call this before resources are assigned."""
-    return [NodeFacts.of(node) for node in cluster.nodes]
+    return [NodeFacts.from_node(node) for node in cluster.nodes]
 
 
-def gone_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts] | None:
+def newly_unavailable_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts] | None:
     """Return the nodes whose state has changed, or None unless all of them are unavailable cluster nodes.
 
     A node that has just joined also gives None, even if it cannot run resources yet, because it needs probes.
@@ -225,13 +235,13 @@ def gone_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts]
     for old, new in zip(before, now, strict=True):
         if old == new:
             continue
-        if new.usable() or new.is_remote() or (new.answers() and not old.answers()):
+        if new.usable() or new.is_remote() or (new.can_be_probed() and not old.can_be_probed()):
             return None
         gone.append(new)
     return gone
 
 
-def _is_sturdy(resource: Resource) -> bool:
+def _has_stable_placement(resource: Resource) -> bool:
     """Return whether a resource would keep its node if other nodes became unavailable.
 
     That holds if no intermediate score is finite and negative. Such scores matter because assignment checks after each
@@ -239,18 +249,18 @@ def _is_sturdy(resource: Resource) -> bool:
     """
     return (
         resource.kind in (PRIMITIVE, GROUP)
-        and _has_no_dislikes(resource)
+        and _has_no_finite_negative_scores(resource)
         and all(colocation.score >= INFINITY for colocation in resource.this_with)
         and all(colocation.score >= INFINITY for colocation in resource.with_this)
-        and all(_is_sturdy(child) for child in resource.children)
+        and all(_has_stable_placement(child) for child in resource.children)
     )
 
 
-def _has_no_dislikes(resource: Resource) -> bool:
+def _has_no_finite_negative_scores(resource: Resource) -> bool:
     return all(score >= 0 or is_ban(score) for location in resource.locations for score in location.scores.values())
 
 
-def _may_remember(cluster: Cluster, components: Components) -> bool:
+def _may_cache(cluster: Cluster, components: Components) -> bool:
     """Return whether components may be cached: no cluster setting makes them depend on each other or on time."""
     state, options = cluster.state, cluster.options
     return not (
@@ -261,11 +271,11 @@ def _may_remember(cluster: Cluster, components: Components) -> bool:
         or options.shutdown_lock
         or options.health_strategy != "none"
         or options.priority_fencing_delay_s
-        or (options.placement_strategy != "default" and not room_only_shrinks(cluster))
+        or (options.placement_strategy != "default" and not capacity_only_decreases(cluster))
     )
 
 
-def _uneasy(cluster: Cluster, components: Components) -> set[str] | None:
+def _uncacheable_components(cluster: Cluster, components: Components) -> set[str] | None:
     """Return the components that must not be cached because of notices, expiring failures or removed resources.
 
     Return None if a notice cannot be attributed.
@@ -273,19 +283,19 @@ def _uneasy(cluster: Cluster, components: Components) -> set[str] | None:
     uneasy: set[str] = set()
     for name in cluster.noted:
         concerned = [component for item, component in components.constraints if item.id == name]
-        component_of = components.of(name)
+        component_of = components.containing(name)
         if component_of is not None:
             concerned.append(component_of.name)
         if not concerned:
             return None
         uneasy.update(component for component in concerned if component is not None)
     # A removed resource shares its history with a configured resource of the same name.
-    namesakes = [components.of(resource.id) for resource in cluster.resources if resource.removed]
+    namesakes = [components.containing(resource.id) for resource in cluster.resources if resource.removed]
     uneasy.update(component.name for component in namesakes if component is not None)
     timed = {resource.base_id for resource in cluster.by_id.values() if resource.settings.failure_timeout_ms > 0}
     if timed:
         for name in _recently_failed(cluster, timed):
-            component_of = components.of(name)
+            component_of = components.containing(name)
             if component_of is not None:
                 uneasy.add(component_of.name)
     return uneasy

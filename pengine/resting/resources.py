@@ -30,32 +30,32 @@ _Operations = set[tuple[str, int]]
 """Recurring operations by name and interval in milliseconds."""
 
 
-def find_resting(cluster: Cluster) -> None:
+def mark_settled(cluster: Cluster) -> None:
     """Mark the resources that need no actions. Call this after assignment and after scheduling probes."""
-    if not may_rest(cluster):
+    if not may_skip_settled(cluster):
         return
     search = _Search(cluster)
     for resource in cluster.resources:
-        if search.rests(resource):
+        if search.is_settled(resource):
             _mark(resource, resting=True)
-    ties = _ties(cluster)
-    _wake_neighbours(cluster, ties, search.surplus)
-    for clone, resting, shrinking in search.awake:
+    ties = _constraint_graph(cluster)
+    _unsettle_connected(cluster, ties, search.surplus)
+    for clone, resting, shrinking in search.unsettled_clones:
         if clone.id not in ties:
             clone.work.shrinking = shrinking
             departure = cluster.departures.get(clone.id)
-            clone.work.resting_tasks = _tasks_of(resting) if departure is None else departure.tasks
+            clone.work.settled_tasks = _tasks_of(resting) if departure is None else departure.tasks
             for instance in resting:
                 _mark(instance, resting=True)
     for resource in cluster.resources:
-        _settle_roles(resource)
+        _set_default_roles(resource)
     # Active recurring monitors are represented as actions. Later stages can skip those of settled resources.
     cluster.actions = [
-        action for action in cluster.actions if action.resource is None or not action.resource.work.resting
+        action for action in cluster.actions if action.resource is None or not action.resource.work.settled
     ]
 
 
-def may_rest(cluster: Cluster) -> bool:
+def may_skip_settled(cluster: Cluster) -> bool:
     """Return whether resources may be skipped, because no cluster-wide condition such as quorum loss applies.
 
     The result is the same before and after assignment.
@@ -73,16 +73,16 @@ def may_rest(cluster: Cluster) -> bool:
 
 
 def _mark(resource: Resource, *, resting: bool) -> None:
-    resource.work.resting = resting
+    resource.work.settled = resting
     for child in resource.children:
         _mark(child, resting=resting)
 
 
-def _settle_roles(resource: Resource) -> None:
+def _set_default_roles(resource: Resource) -> None:
     """Set the default next role of skipped primitives: Started if assigned, otherwise Stopped."""
     for child in resource.children:
-        _settle_roles(child)
-    if resource.work.resting and resource.kind == PRIMITIVE and resource.placement.next_role == UNKNOWN:
+        _set_default_roles(child)
+    if resource.work.settled and resource.kind == PRIMITIVE and resource.placement.next_role == UNKNOWN:
         resource.placement.next_role = STOPPED if resource.placement.assigned is None else STARTED
 
 
@@ -94,14 +94,14 @@ class _Search:
         self._expected: dict[tuple[int, int], _Operations | None] = {}
         self.surplus: set[str] = set()
         """The ids of the clones that have an inactive, unassigned instance."""
-        self.awake: list[tuple[Resource, list[Resource], bool]] = []
+        self.unsettled_clones: list[tuple[Resource, list[Resource], bool]] = []
         """The clones that need actions but whose instances are independent.
 
         Each entry holds the clone, the instances that need no actions, and whether all other instances only have to
         stop.
         """
 
-    def rests(self, resource: Resource) -> bool:
+    def is_settled(self, resource: Resource) -> bool:
         """Return whether a resource and all its descendants need no actions."""
         if resource.removed:
             return False
@@ -110,22 +110,22 @@ class _Search:
         if resource.work.actions:
             return False
         if resource.kind == GROUP:
-            return all(self.rests(member) for member in resource.children)
+            return all(self.is_settled(member) for member in resource.children)
         if resource.kind == BUNDLE:
             return False
-        return self._clone_rests(resource)
+        return self._is_clone_settled(resource)
 
-    def _clone_rests(self, clone: Resource) -> bool:
+    def _is_clone_settled(self, clone: Resource) -> bool:
         resting: list[Resource] = []
         idle: list[Resource] = []
         others: list[Resource] = []
         for instance in clone.children:
-            (resting if self.rests(instance) else idle if _is_idle(instance) else others).append(instance)
+            (resting if self.is_settled(instance) else idle if _is_idle(instance) else others).append(instance)
         if idle:
             self.surplus.add(clone.id)
         if others and not (clone.settings.notify or clone.settings.ordered or self._cluster.options.remove_after_stop):
             shrinking = all(_leaves(instance) for instance in others)
-            self.awake.append((clone, resting + idle if shrinking else resting, shrinking))
+            self.unsettled_clones.append((clone, resting + idle if shrinking else resting, shrinking))
         return not others
 
     def _primitive_runs(self, resource: Resource) -> bool:
@@ -241,37 +241,37 @@ def _leaves(instance: Resource) -> bool:
     return all(_leaves(member) for member in instance.children)
 
 
-def _ties(cluster: Cluster) -> dict[str, list[str]]:
+def _constraint_graph(cluster: Cluster) -> dict[str, list[str]]:
     """Return the adjacency lists of the constraint graph, whose vertices are top-level resources and global actions."""
     ties: dict[str, list[str]] = {}
     for colocation in cluster.colocations:
-        _tie(ties, colocation.dependent.outermost().id, colocation.primary.outermost().id)
+        _connect(ties, colocation.dependent.outermost().id, colocation.primary.outermost().id)
     for wish in cluster.ordering_requests:
         first = wish.first_resource.outermost().id if wish.first_resource is not None else wish.first_key
         then = wish.then_resource.outermost().id if wish.then_resource is not None else wish.then_key
-        _tie(ties, first, then)
+        _connect(ties, first, then)
     return ties
 
 
-def _tie(ties: dict[str, list[str]], left: str, right: str) -> None:
+def _connect(ties: dict[str, list[str]], left: str, right: str) -> None:
     if left != right:
         ties.setdefault(left, []).append(right)
         ties.setdefault(right, []).append(left)
 
 
-def _wake_neighbours(cluster: Cluster, ties: dict[str, list[str]], surplus: set[str]) -> None:
+def _unsettle_connected(cluster: Cluster, ties: dict[str, list[str]], surplus: set[str]) -> None:
     """Clear the settled flag of every resource that is connected to a resource that needs actions.
 
     A clone with an unused instance has the same effect, because an instance that cannot start may block other starts.
     """
     outermost = {resource.id: resource for resource in cluster.resources}
-    awake = [resource.id for resource in cluster.resources if not resource.work.resting]
+    awake = [resource.id for resource in cluster.resources if not resource.work.settled]
     awake += [clone for clone in surplus if clone in ties]
     seen = set(awake)
     while awake:
         name = awake.pop()
         found = outermost.get(name)
-        if found is not None and found.work.resting:
+        if found is not None and found.work.settled:
             _mark(found, resting=False)
         for neighbour in ties.get(name, ()):
             if neighbour not in seen:

@@ -17,7 +17,7 @@ def same_configuration(last: ClusterState, state: ClusterState) -> bool:
     return last.resources is state.resources and last.constraints is state.constraints and last.tags is state.tags
 
 
-def same_surroundings(last: ClusterState, state: ClusterState) -> bool:
+def same_global_inputs(last: ClusterState, state: ClusterState) -> bool:
     """Return whether all cluster-wide inputs, such as options and quorum, are unchanged.
 
     Node states are not compared.

@@ -11,7 +11,7 @@ from pengine.vocabulary import PROMOTED, UNKNOWN
 _NONE: frozenset[int] = frozenset()
 
 
-class Succession:
+class PromotionCandidates:
     """The promoted instances of a cached clone, and the candidates to succeed them.
 
     `promoted` holds the indices of the nodes with a promoted instance. `_next` holds those of the candidates, best
@@ -44,7 +44,7 @@ class Succession:
                 one.found.running_on[0].index for one in heirs if one.found.running_on[0].index not in self.promoted
             )
 
-    def heirs(self, staying: Collection[int]) -> frozenset[int]:
+    def successors(self, staying: Collection[int]) -> frozenset[int]:
         """Return the indices of the nodes whose instance must be promoted if only the nodes in `staying` remain."""
         vacant = self._max - len(self.promoted.intersection(staying))
         return frozenset([index for index in self._next if index in staying][:vacant])

@@ -8,7 +8,7 @@ from __future__ import annotations
 import ipaddress
 
 from cib.values.scalars import MINUS_INFINITY
-from ipc.bundle_mounts import FIRST_PROCESS, mount_options
+from ipc.bundle_mounts import CONTAINER_INIT, mount_options
 from ipc.digits import is_number
 from pengine.bounds import INSTANCES_MAX, check_instances
 from pengine.document.state import (
@@ -274,7 +274,7 @@ def _container_parameters(
         options.append(mount_options(f"{bundle.id}-{definition.runtime}-{replica.offset}"))
         if not definition.run_command:
             options.append(" --init")
-            command = FIRST_PROCESS
+            command = CONTAINER_INIT
     made: list[str] = []
     for mount in mounts:
         source = f"{mount.source}/{name}" if mount.per_replica else mount.source

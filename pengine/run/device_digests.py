@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.values.attribute_names import DIGESTS_ALL, DIGESTS_SECURE
 from cib.values.parameter_digests import DEFAULT_SECRETS, FEATURE_SET, operation_digest, secure_digest
-from pengine.run.printed_text import Notice, say
+from pengine.run.printed_text import Notice, record_output
 from pengine.run.resources import parameters_on
 from pengine.run.working import (
     Action,
@@ -39,7 +39,9 @@ def add_device_digests(cluster: Cluster, action: Action, node: Node) -> bool:
         known = node.attributes.get(DIGESTS_ALL)
         if known is not None and full not in known and secure not in node.attributes.get(DIGESTS_SECURE, ""):
             changed = True
-            say(cluster, Notice(f"notice: Unfencing node {node.name} because the definition of {device.id} changed"))
+            record_output(
+                cluster, Notice(f"notice: Unfencing node {node.name} because the definition of {device.id} changed")
+            )
     action.meta["digests_all"] = "".join(all_parts)
     action.meta["digests_secure"] = "".join(secure_parts)
     return changed

@@ -104,13 +104,13 @@ def _member(instance: Resource, base: str) -> Resource | None:
 
 def _instances_on(clone: Resource, node: Node) -> list[Resource]:
     """Return the clone's instances whose first location is this node, in instance order."""
-    there = clone.located.get(node.index, _NOBODY)
+    there = clone.located.get(node.index, _NO_INSTANCES)
     if len(there) > 1:
         there = [instance for instance in clone.children if instance in there]
     return [instance for instance in there if first_location(instance) is node]
 
 
-_NOBODY: list[Resource] = []
+_NO_INSTANCES: list[Resource] = []
 
 
 def _free_member(clone: Resource, node: Node, base: str) -> Resource | None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 
-class Departure:
+class PartialClone:
     """The instances of a partially scheduled clone that must be stopped or promoted.
 
     `numbers` gives their instance numbers by node index. `staying` lists the nodes that keep an instance, and `heirs`

@@ -146,7 +146,7 @@ def replace_scores(cluster: Cluster, resource: Resource, scores: list[int], sour
     resource.placement.allowed.scores = scores
 
 
-def note_restored(cluster: Cluster, resource: Resource, scores: list[int]) -> None:
+def record_rollback(cluster: Cluster, resource: Resource, scores: list[int]) -> None:
     """Record that a resource's scores are rolled back to earlier values, which cancels the changes since then."""
     if scores == resource.placement.allowed.scores:
         return
@@ -155,11 +155,11 @@ def note_restored(cluster: Cluster, resource: Resource, scores: list[int]) -> No
             cluster.ledger.record(resource.id, index, "rollback", "", 0, score)
 
 
-def note_without_partner(cluster: Cluster, resource: Resource, clone: Resource, constraint: str = "") -> None:
+def record_missing_instance(cluster: Cluster, resource: Resource, clone: Resource, constraint: str = "") -> None:
     """Record that a resource and its descendants cannot run because a clone has no matching instance."""
     cluster.ledger.nowhere[resource.id] = (clone.id, constraint)
     for child in resource.children:
-        note_without_partner(cluster, child, clone, constraint)
+        record_missing_instance(cluster, child, clone, constraint)
 
 
 def add_on_node(

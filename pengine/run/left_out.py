@@ -12,15 +12,15 @@ from cib.values.scalars import MINUS_INFINITY
 if TYPE_CHECKING:
     from pengine.run.working import Node
 
-Place = tuple[int, ...]
+AssignmentKey = tuple[int, ...]
 """The sort key for the assignment order of top-level resources.
 
-It consists of the negated priority, the `Standing` rank if a placement strategy is set, and the position in the
+It consists of the negated priority, the `RankingScores` rank if a placement strategy is set, and the position in the
 configuration.
 """
 
 
-class Standing(msgspec.Struct):
+class RankingScores(msgspec.Struct):
     """The scores that determine when a top-level resource is assigned under a placement strategy.
 
     `here` is its score on its current node, and `scores` holds its scores by node index. `follows` is true if they
@@ -31,40 +31,40 @@ class Standing(msgspec.Struct):
     scores: list[int]
     follows: bool
 
-    def rank(self, order: Sequence[int], usable: Sequence[bool]) -> Place:
+    def rank(self, order: Sequence[int], usable: Sequence[bool]) -> AssignmentKey:
         """Return a sort key that is lower for resources assigned earlier. `order` lists node indices, best first."""
         scores, follows = self.scores, self.follows
         return -self.here, *[-scores[index] if usable[index] or not follows else -MINUS_INFINITY for index in order]
 
 
-class Claim(msgspec.Struct):
+class CapacityClaim(msgspec.Struct):
     """The effect of a skipped top-level resource on other resources under a placement strategy.
 
     `used` is its utilization by node index. `primary` is the top-level resource that it is colocated with, which is
     assigned no later. `load_points` holds the indices of the nodes on which it would wait for `load_stopped`.
     """
 
-    standing: Standing
+    standing: RankingScores
     used: dict[int, dict[str, int]]
     primary: str | None
     load_points: frozenset[int]
 
 
-class LeftOutResource(msgspec.Struct):
+class SkippedResource(msgspec.Struct):
     """A top-level resource that the run skips. `taken` is the number of its primitives on each node, by index."""
 
     name: str
-    place: Place
+    place: AssignmentKey
     taken: dict[int, int]
-    claim: Claim | None = None
+    claim: CapacityClaim | None = None
 
-    def without(self, nodes: Collection[int]) -> LeftOutResource:
+    def without(self, nodes: Collection[int]) -> SkippedResource:
         """Return a copy that has no primitives on the nodes with these indices."""
         taken = {index: count for index, count in self.taken.items() if index not in nodes}
-        return LeftOutResource(self.name, self.place, taken, self.claim)
+        return SkippedResource(self.name, self.place, taken, self.claim)
 
 
-class LeftOut:
+class SkippedResources:
     """The resources that an incremental run skips.
 
     Ties between nodes are broken by resource count or free capacity. A skipped resource must therefore count towards
@@ -73,7 +73,7 @@ class LeftOut:
 
     __slots__ = ("_position", "_waiting", "configured", "crowded")
 
-    def __init__(self, left_out: list[LeftOutResource], configured: dict[str, int]) -> None:
+    def __init__(self, left_out: list[SkippedResource], configured: dict[str, int]) -> None:
         """`configured` gives the position of every top-level resource in the configuration."""
         self._waiting = sorted(((resource.place, resource) for resource in left_out), key=_place)
         self._position = 0
@@ -85,7 +85,7 @@ class LeftOut:
         """Return whether any resource is skipped."""
         return bool(self._waiting)
 
-    def place_of(self, identifier: str, priority: int, rank: Place = ()) -> Place:
+    def assignment_key(self, identifier: str, priority: int, rank: AssignmentKey = ()) -> AssignmentKey:
         """Return a resource's sort key in the assignment order. Among equals, removed resources come last."""
         return -priority, *rank, self.configured.get(identifier, len(self.configured))
 
@@ -94,18 +94,18 @@ class LeftOut:
         return set().union(*{one.claim.load_points for _, one in self._waiting if one.claim is not None})
 
     def rank(self, order: Sequence[int], usable: Sequence[bool]) -> None:
-        """Sort the skipped resources into the assignment order of a placement strategy. See `Standing.rank`."""
+        """Sort the skipped resources into the assignment order of a placement strategy. See `RankingScores.rank`."""
         claims = {one.name: (one.claim, -one.place[0]) for _, one in self._waiting if one.claim is not None}
-        places: dict[str, Place] = {}
+        places: dict[str, AssignmentKey] = {}
         for name, (claim, priority) in claims.items():
-            place = self.place_of(name, priority, claim.standing.rank(order, usable))
+            place = self.assignment_key(name, priority, claim.standing.rank(order, usable))
             assigned: str | None = name
             while assigned is not None:
                 places[assigned] = min(place, places.get(assigned, place))
                 assigned = claims[assigned][0].primary
         self._waiting = sorted(((places[one.name], one) for _, one in self._waiting), key=_place)
 
-    def settle(self, nodes: list[Node], before: Place | None) -> None:
+    def apply_load(self, nodes: list[Node], before: AssignmentKey | None) -> None:
         """Add to the nodes the load of the skipped resources that sort before `before`, or of all if it is None."""
         while self._position < len(self._waiting):
             place, resource = self._waiting[self._position]
@@ -114,10 +114,10 @@ class LeftOut:
             for index, count in resource.taken.items():
                 nodes[index].assigned_count += count
             if resource.claim is not None and resource.claim.used:
-                self._take_room(nodes, resource, resource.claim.used)
+                self._consume_capacity(nodes, resource, resource.claim.used)
             self._position += 1
 
-    def _take_room(self, nodes: list[Node], resource: LeftOutResource, used: dict[int, dict[str, int]]) -> None:
+    def _consume_capacity(self, nodes: list[Node], resource: SkippedResource, used: dict[int, dict[str, int]]) -> None:
         for index in resource.taken:
             free = nodes[index].utilization
             for name, value in used[index].items():
@@ -126,5 +126,5 @@ class LeftOut:
                     self.crowded.add(resource.name)
 
 
-def _place(waiting: tuple[Place, LeftOutResource]) -> Place:
+def _place(waiting: tuple[AssignmentKey, SkippedResource]) -> AssignmentKey:
     return waiting[0]

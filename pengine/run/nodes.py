@@ -44,7 +44,7 @@ def add_node(cluster: Cluster, identifier: str, name: str, kind: str, score: int
     """Create a node, insert it into the sorted node list, and extend all existing score tables."""
     node = Node(len(cluster.nodes_by_index), identifier, name, kind, score)
     cluster.nodes_by_index.append(node)
-    insort_left(cluster.nodes, node, key=_place)
+    insort_left(cluster.nodes, node, key=_sort_key)
     cluster.node_by_id.setdefault(identifier.lower(), node)
     cluster.node_by_name.setdefault(name.lower(), node)
     places = len(cluster.nodes_by_index)
@@ -139,7 +139,7 @@ def node_health(node: Node, colours: dict[str, int], base: int) -> int:
     return score
 
 
-def _place(node: Node) -> tuple[tuple[int, int, int], ...]:
+def _sort_key(node: Node) -> tuple[tuple[int, int, int], ...]:
     return node_name_key(node.name)
 
 

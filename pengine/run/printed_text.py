@@ -20,7 +20,7 @@ class FreeCapacity(msgspec.Struct):
     amounts: dict[str, int]
 
 
-class Use(msgspec.Struct):
+class CapacityUse(msgspec.Struct):
     """The capacity that a primitive uses on its assigned node."""
 
     resource: str
@@ -34,9 +34,9 @@ class Notice(msgspec.Struct):
     text: str
 
 
-PrintedText = FreeCapacity | Use | Notice
+PrintedText = FreeCapacity | CapacityUse | Notice
 
 
-def say(cluster: Cluster, text: PrintedText) -> None:
+def record_output(cluster: Cluster, text: PrintedText) -> None:
     """Record a line for crm_simulate to print at the current position among the scores."""
     cluster.printed_texts.append((len(cluster.score_rows), text))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.catalogue.runners import sentence
+from cib.catalogue.runners import not_run_message
 from cib.values.rules import RuleContext
 from cib.values.scalars import (
     INFINITY,
@@ -28,7 +28,7 @@ from pengine.document.state import (
     OperationDefinition,
     ResourceDefinition,
 )
-from pengine.run.leaving_instances import Departure
+from pengine.run.leaving_instances import PartialClone
 from pengine.run.ledger import ban_everywhere
 from pengine.run.nodes import utilization_of
 from pengine.run.working import (
@@ -129,7 +129,7 @@ def build_resource(
         resource.meta = _meta_attributes(cluster, resource)
         _set_flags(cluster, resource)
     else:
-        _take_flags(resource, twin)
+        _copy_settings(resource, twin)
     cluster.by_id[identifier] = resource
     if kind == BUNDLE and build_bundle is not None:
         complete = build_bundle(cluster, resource)
@@ -147,13 +147,13 @@ def build_resource(
     if resource.not_run:
         ban_everywhere(cluster, resource, "not-run", definition.id)
     if definition.not_run:
-        cluster.note(sentence(definition.id, definition.not_run), definition.id)
+        cluster.note(not_run_message(definition.id, definition.not_run), definition.id)
     if definition.utilization.sets:
         resource.utilization = utilization_of(definition.utilization, cluster)
     return resource
 
 
-def _take_flags(resource: Resource, twin: Resource) -> None:
+def _copy_settings(resource: Resource, twin: Resource) -> None:
     """Copy the evaluated settings from the equivalent resource in another clone instance."""
     resource.meta = twin.meta.copy()
     resource.meta["id"] = resource.id
@@ -378,11 +378,11 @@ def _build_clone(cluster: Cluster, clone: Resource) -> bool:
     first = add_instance(cluster, clone, 0)
     if first is None:
         return False
-    twin = first if _is_typical(first) and not clone.settings.anonymous_class else None
+    twin = first if _is_complete(first) and not clone.settings.anonymous_class else None
     return all(add_instance(cluster, clone, number, twin) is not None for number in range(1, clone.settings.clone_max))
 
 
-def _build_departing(cluster: Cluster, clone: Resource, departure: Departure) -> bool:
+def _build_departing(cluster: Cluster, clone: Resource, departure: PartialClone) -> bool:
     for index, number in departure.numbers.items():
         instance = add_instance(cluster, clone, number)
         if instance is None:
@@ -392,7 +392,7 @@ def _build_departing(cluster: Cluster, clone: Resource, departure: Departure) ->
     return True
 
 
-def _is_typical(instance: Resource) -> bool:
+def _is_complete(instance: Resource) -> bool:
     """Return whether all members of a clone instance were created, so that other instances can copy it."""
     return len(instance.children) == len(instance.definition.children)
 

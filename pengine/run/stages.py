@@ -68,7 +68,7 @@ class Settings:
         self.allow_migrate = False
 
 
-class Found:
+class CurrentState:
     """A resource's current state, which `pengine.status` derives from the operation history."""
 
     __slots__ = (
@@ -158,7 +158,7 @@ class Assignment:
         """The resource's change count for which `placed` is valid."""
 
 
-class Work:
+class ScheduledWork:
     """A resource's scheduled actions. `pengine.transition` and `pengine.resting` write these fields."""
 
     __slots__ = (
@@ -170,8 +170,8 @@ class Work:
         "notifications",
         "parts",
         "reload",
-        "resting",
-        "resting_tasks",
+        "settled",
+        "settled_tasks",
         "shrinking",
     )
 
@@ -188,9 +188,9 @@ class Work:
         self.parts: dict[tuple[str, bool], InstanceActions] = {}
         """The cached actions of a clone's or bundle's instances, by task."""
         self.reload = False
-        self.resting = False
+        self.settled = False
         """Whether the resource and all connected resources are in their desired state, so that it gets no actions."""
-        self.resting_tasks: tuple[str, ...] = ()
+        self.settled_tasks: tuple[str, ...] = ()
         """The tasks for which a clone's skipped instances would have had optional actions."""
         self.shrinking = False
         """Whether a clone needs no actions other than stopping some of its instances."""

@@ -20,9 +20,9 @@ from pengine.document.state import (
 )
 from pengine.options import Options, options_of
 from pengine.run.action import Action, Edge
-from pengine.run.leaving_instances import Departure
+from pengine.run.leaving_instances import PartialClone
 from pengine.run.ledger import Ledger
-from pengine.run.left_out import LeftOut, Standing
+from pengine.run.left_out import RankingScores, SkippedResources
 from pengine.run.node_values import NodeValues
 from pengine.run.printed_text import PrintedText
 from pengine.run.relations import (
@@ -35,7 +35,7 @@ from pengine.run.relations import (
 )
 from pengine.run.score_rows import ScoreRow
 from pengine.run.score_table import Table
-from pengine.run.stages import Assignment, Found, Settings, Work
+from pengine.run.stages import Assignment, CurrentState, ScheduledWork, Settings
 from pengine.vocabulary import (
     ABSENT,
     BUNDLE,
@@ -168,7 +168,7 @@ class Node:
         return self.status_attributes.get("in_ccm") in ("0", "false")
 
     @property
-    def is_awaited(self) -> bool:
+    def is_lost_and_drained(self) -> bool:
         """Whether this is a lost remote node that is known to run no resources. No action waits for its return."""
         return self.kind == "remote" and self.status_attributes.get("emptied") == "1"
 
@@ -183,7 +183,7 @@ class Node:
         return not self.online and (self.unclean or self.status_attributes.get("expected") == "member")
 
     @property
-    def may_go_on_unseen(self) -> bool:
+    def may_be_partitioned(self) -> bool:
         """Whether the node is offline but not known to be down.
 
         The status section is not persistent, so a newly started controller knows nothing about nodes outside its
@@ -248,9 +248,9 @@ class Resource:
         self.kind = kind
         self.definition = definition
         self.settings = Settings()
-        self.found = Found()
+        self.found = CurrentState()
         self.placement = Assignment(size)
-        self.work = Work()
+        self.work = ScheduledWork()
         self.standard = definition.standard
         self.provider = definition.provider
         self.type = definition.type
@@ -471,11 +471,11 @@ class Cluster:
         """The top-level resources, highest priority first."""
         self.by_id: dict[str, Resource] = {}
         self.by_history: dict[str, Resource] = {}
-        self.left_out: LeftOut | None = None
+        self.left_out: SkippedResources | None = None
         """The resources that an incremental run skips, or None if the run is not incremental."""
         self.taken: dict[str, dict[int, int]] = {}
         """For each top-level resource, the number of primitives that its assignment placed on each node index."""
-        self.departures: dict[str, Departure] = {}
+        self.departures: dict[str, PartialClone] = {}
         """The clones of which this run contains only the instances to stop or promote, by clone id."""
         self.departing: dict[tuple[str, int], Resource] = {}
         """The primitives of partially scheduled clones, by history name and node index."""
@@ -483,7 +483,7 @@ class Cluster:
         """The top-level resources whose assignment depended on the number of resources per node."""
         self.short_of_room: set[str] = set()
         """The top-level resources whose assignment was affected by a node's lack of capacity."""
-        self.standings: dict[str, Standing] = {}
+        self.standings: dict[str, RankingScores] = {}
         """The scores that rank each top-level resource for assignment under a placement strategy."""
         self.load_points: dict[str, set[int]] = {}
         """For each top-level resource, the indices of the nodes on which it must wait for capacity to be freed."""

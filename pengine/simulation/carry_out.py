@@ -34,13 +34,13 @@ from pengine.simulation.events import (
     NodeFenced,
     PseudoActionDone,
     ResourceActionDone,
-    ResultPretended,
+    ResultOverridden,
 )
 
 FAKE_UUID = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
 """The controller UUID in the transition keys of simulated results."""
 NOT_RUNNING = 7
-PRETENDED_REASON = "User-injected result"
+INJECTED_REASON = "User-injected result"
 DOWN = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
 """The `node_state` attributes of a node that was fenced or has left the cluster."""
 _KEPT_BY_KEY = frozenset({"migrate_to", "migrate_from", "notify"})
@@ -95,7 +95,7 @@ class _Histories:
         for place, history in enumerate(histories):
             self._places.setdefault(history.id, []).append(place)
 
-    def place_of(self, name: str) -> int | None:
+    def index_of(self, name: str) -> int | None:
         """Return the index of the history with this name, or None unless there is exactly one."""
         places = self._places.get(name, [])
         return places[0] if len(places) == 1 else None
@@ -133,7 +133,7 @@ class _Simulator:
                 if any(identifier not in confirmed for identifier in synapse.inputs):
                     remaining.append(synapse)
                     continue
-                if self._is_given_up(synapse):
+                if self._is_skipped(synapse):
                     continue
                 for action in synapse.actions:
                     self._execute(action)
@@ -142,7 +142,7 @@ class _Simulator:
             waiting = remaining
         return Simulation(self._events, self._changes, self._state(), not waiting or bool(self._failed))
 
-    def _is_given_up(self, synapse: Synapse) -> bool:
+    def _is_skipped(self, synapse: Synapse) -> bool:
         """Return whether a synapse is skipped because of a failure.
 
         Synapses with the highest priority still run, as do pseudo-actions that do not depend on the failed action.
@@ -232,20 +232,20 @@ class _Simulator:
             self._status.append(NodeStatus(identifier, action.node_name, own, EMPTY_BLOCK, EMPTY_BLOCK, ()))
             position = len(self._status) - 1
         old = self._status[position]
-        rc = self._pretend(action, interval, position)
+        rc = self._injected_result(action, interval, position)
         histories = self._histories.get(position)
         if histories is None:
             histories = self._histories[position] = _Histories(old.resources)
-        place = histories.place_of(name)
+        place = histories.index_of(name)
         if place is None:
-            place = histories.place_of(action.resource.id)
+            place = histories.index_of(action.resource.id)
         before = histories.all[place] if place is not None else _new_history(action.resource)
         entries = self._entries(action, attributes, interval, rc, before)
         after = _with_entries(before, entries)
         histories.put(place, after)
         self._changes.append(HistoryWritten(old.id or "", old.name or "", after, entries))
 
-    def _pretend(self, action: Action, interval_ms: int, position: int) -> int | None:
+    def _injected_result(self, action: Action, interval_ms: int, position: int) -> int | None:
         """Return the exit code to inject for an operation, or None. A failure also updates the fail count."""
         assert action.resource is not None
         node = action.node_name or ""
@@ -257,7 +257,7 @@ class _Simulator:
             if name is None or failure.node.lower() != node.lower():
                 continue
             self._failed.add(action.id)
-            self._events.append(ResultPretended(action.id, failure.rc))
+            self._events.append(ResultOverridden(action.id, failure.rc))
             if counts_as_failure(failure.rc, interval_ms):
                 self._count_failure(position, name, action.task, interval_ms)
             return failure.rc
@@ -296,7 +296,7 @@ class _Simulator:
             target_rc if rc is None else rc,
             target_rc=target_rc,
             now=self._cluster.now,
-            reason=PRETENDED_REASON,
+            reason=INJECTED_REASON,
             digest=operation_digest({**attributes, **dict(action.parameters)}, interval),
             migrate_source=attributes.get("CRM_meta_migrate_source"),
             migrate_target=attributes.get("CRM_meta_migrate_target"),

@@ -38,7 +38,7 @@ class NodeFenced(msgspec.Struct):
     operation: str
 
 
-class ResultPretended(msgspec.Struct):
+class ResultOverridden(msgspec.Struct):
     """An injected exit code replaced the expected result of an action."""
 
     action_id: int
@@ -70,5 +70,5 @@ class HistoryWritten(msgspec.Struct):
     entries: tuple[HistoryEntry, ...]
 
 
-Event = PseudoActionDone | ResourceActionDone | ClusterActionDone | NodeFenced | ResultPretended | AttributeWritten
+Event = PseudoActionDone | ResourceActionDone | ClusterActionDone | NodeFenced | ResultOverridden | AttributeWritten
 Change = HistoryWritten | AttributeWritten | NodeDown

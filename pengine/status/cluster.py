@@ -10,7 +10,7 @@ from pengine.document.name_values import evaluate
 from pengine.document.state import ClusterState
 from pengine.options import options_of
 from pengine.run.bundles import build_bundle
-from pengine.run.leaving_instances import Departure
+from pengine.run.leaving_instances import PartialClone
 from pengine.run.nodes import build_nodes
 from pengine.run.resources import build_resources
 from pengine.run.working import Cluster
@@ -22,7 +22,7 @@ def read_cluster(
     now: int,
     *,
     sanitized: bool = False,
-    departures: dict[str, Departure] | None = None,
+    departures: dict[str, PartialClone] | None = None,
     confirmed: Collection[str] = (),
 ) -> Cluster:
     """Return the working data for the cluster's current state, without scheduling anything.

@@ -8,7 +8,7 @@ from pengine.document.name_values import merge_missing
 from pengine.document.state import HistoryEntry, ResourceHistory
 from pengine.run.history_owner import is_same_agent
 from pengine.run.operations import find_operation, operation_meta
-from pengine.run.printed_text import Notice, say
+from pengine.run.printed_text import Notice, record_output
 from pengine.run.relations import OperationDigests
 from pengine.run.resources import evaluate_for, parameters_differ, parameters_on
 from pengine.run.working import Cluster, Node, Resource
@@ -27,7 +27,7 @@ def current_parameters(
 ) -> tuple[dict[str, str], bool]:
     """Return an operation's current parameters, and whether any are defined on the operation itself."""
     values = dict(parameters_on(cluster, resource, node))
-    name_host(resource, values)
+    resolve_host_address(resource, values)
     operation = find_operation(resource, task, interval_ms, True)
     own = False
     if operation is not None and operation.parameters.sets:
@@ -48,7 +48,7 @@ def has_floating_address(cluster: Cluster, resource: Resource) -> bool:
     )
 
 
-def name_host(resource: Resource, values: dict[str, str]) -> None:
+def resolve_host_address(resource: Resource, values: dict[str, str]) -> None:
     """Replace the placeholder address of a bundle connection with the name of its container's host."""
     if values.get("addr") != _HOST_OF_CONTAINER or resource.launcher is None:
         return
@@ -90,7 +90,7 @@ def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history
         return False
     return resource.base_id in cluster.confirmed or all(
         (not entry.interval_ms or find_operation(resource, entry.task, entry.interval_ms, False) is not None)
-        and not _is_different_elsewhere(resource, entry)
+        and not _varies_by_node(resource, entry)
         and compare_digests(cluster, resource, entry, node) == MATCH
         for entry in history.entries
     )
@@ -107,12 +107,12 @@ def _digests(
     known = cluster.digests.get(key)
     if known is None:
         known = _calculate(cluster, resource, entry, node, with_restart=with_restart)
-        if not _is_different_elsewhere(resource, entry):
+        if not _varies_by_node(resource, entry):
             cluster.digests[key] = known
     return known
 
 
-def _is_different_elsewhere(resource: Resource, entry: HistoryEntry) -> bool:
+def _varies_by_node(resource: Resource, entry: HistoryEntry) -> bool:
     """Return whether an operation's parameters can differ between nodes."""
     operation = find_operation(resource, entry.task, entry.interval_ms, True)
     return (
@@ -150,7 +150,7 @@ def only_secrets_changed(cluster: Cluster, resource: Resource, entry: HistoryEnt
     if digest != entry.secure_digest:
         return False
     interval = readable_interval(entry.interval_ms)
-    say(
+    record_output(
         cluster,
         Notice(
             f"Only 'private' parameters to {interval}-interval {entry.task} for {resource.id} on {node.name} changed: "

@@ -125,7 +125,7 @@ def clear_failcount(cluster: Cluster, resource: Resource, node: Node, reason: st
     return action
 
 
-def is_being_forgotten(cluster: Cluster, resource: Resource, node: Node) -> bool:
+def is_being_cleared(cluster: Cluster, resource: Resource, node: Node) -> bool:
     """Return whether this run has already scheduled the clearing of a resource's fail count on a node."""
     return (resource.id, node.index) in cluster.clear_failcounts
 

@@ -33,7 +33,7 @@ from pengine.vocabulary import (
 
 def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory) -> None:
     """Update a resource's state from its operation history on one node."""
-    if history.not_running and _take_as_stopped(cluster, node, history):
+    if history.not_running and _read_stopped_fast(cluster, node, history):
         return
     if cluster.state.as_run and why_not_run(history.standard):
         return  # left by an earlier version that tried to run this agent class
@@ -57,7 +57,7 @@ def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory
     resource.found.orig_role = max(resource.found.orig_role, saved_role)
 
 
-def _take_as_stopped(cluster: Cluster, node: Node, history: ResourceHistory) -> bool:
+def _read_stopped_fast(cluster: Cluster, node: Node, history: ResourceHistory) -> bool:
     """Fast path for the most common history: a single probe that found the resource stopped.
 
     Return False if the history needs full processing, for example for a clone instance.
@@ -87,7 +87,7 @@ def _take_as_stopped(cluster: Cluster, node: Node, history: ResourceHistory) -> 
 def _read_entries(cluster: Cluster, resource: Resource, node: Node, history: ResourceHistory) -> int:
     """Process the operation results in order, and return the failure policy to apply."""
     entries = sort_entries(history.entries)
-    is_well = _runs_well(entries) and not _may_expire(resource, node)
+    is_well = _is_started_and_monitored(entries) and not _may_expire(resource, node)
     if not (is_well and runs_as_configured(cluster, resource, node, history)):
         cluster.histories.append((node, history, entries))
     resource.found.orig_role = UNKNOWN
@@ -109,7 +109,7 @@ def _may_expire(resource: Resource, node: Node) -> bool:
     return resource.settings.failure_timeout_ms > 0 and node.failures_recorded
 
 
-def _runs_well(entries: list[HistoryEntry]) -> bool:
+def _is_started_and_monitored(entries: list[HistoryEntry]) -> bool:
     """Return whether a history consists of just a successful start and a successful recurring monitor."""
     if len(entries) != 2:
         return False

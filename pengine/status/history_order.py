@@ -8,7 +8,7 @@ from pengine.merge_sort import merge_sort
 
 _SIMULATED = -1
 """The transition number of simulated or injected results."""
-_UNORDERED = ":stopped-by-", ":probed-by-"
+_SELF_INITIATED = ":stopped-by-", ":probed-by-"
 """Markers in the transition keys of operations that a node ran without a request from the DC."""
 
 
@@ -41,7 +41,7 @@ def compare_entries(left: HistoryEntry, right: HistoryEntry) -> int:
     return _compare_by_transition(left, right)
 
 
-def compare_decisions(left: HistoryEntry, right: HistoryEntry) -> int | None:
+def compare_transitions(left: HistoryEntry, right: HistoryEntry) -> int | None:
     """Compare two history entries from any nodes by transition number. The result is negative if `left` is older.
 
     Return 0 for the same transition. Return None if the order is unknown: only the numbers of one controller are
@@ -49,7 +49,7 @@ def compare_decisions(left: HistoryEntry, right: HistoryEntry) -> int | None:
     each other by time.
     """
     left_origin, right_origin = _transition(left), _transition(right)
-    if left_origin is None or right_origin is None or is_unordered(left) or is_unordered(right):
+    if left_origin is None or right_origin is None or is_self_initiated(left) or is_self_initiated(right):
         return None
     (left_uuid, left_number), (right_uuid, right_number) = left_origin, right_origin
     if left_number == right_number == _SIMULATED:
@@ -61,9 +61,9 @@ def compare_decisions(left: HistoryEntry, right: HistoryEntry) -> int | None:
     return (left_number > right_number) - (left_number < right_number)
 
 
-def is_unordered(entry: HistoryEntry) -> bool:
+def is_self_initiated(entry: HistoryEntry) -> bool:
     """Return whether a node ran an operation on its own initiative, regardless of operations on other nodes."""
-    return any(word in (entry.transition_key or "") for word in _UNORDERED)
+    return any(word in (entry.transition_key or "") for word in _SELF_INITIATED)
 
 
 def _compare_times(left: HistoryEntry, right: HistoryEntry) -> int:

@@ -11,7 +11,7 @@ ids of one node or the transition numbers of one controller, never by the clocks
 - Both histories may be lost, so any lost node that may be running the resource may also be migrating it. A probe
   therefore waits for that node to be fenced. If it cannot wait, it is an *early probe* and is repeated later.
 
-Unless a migration is provably resolved, the resource may be on the target. See `settle_possible_arrivals`.
+Unless a migration is provably resolved, the resource may be on the target. See `resolve_possible_arrivals`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from pengine.run.working import (
     Node,
     Resource,
 )
-from pengine.status.history_order import compare_decisions, compare_entries, is_unordered, sort_entries
+from pengine.status.history_order import compare_entries, compare_transitions, is_self_initiated, sort_entries
 from pengine.status.resource_state import add_running, fence_if_offline
 from pengine.vocabulary import (
     STARTED,
@@ -40,7 +40,7 @@ _RC_NOT_RUNNING, _RC_UNKNOWN = 7, 193
 Entries = Sequence[HistoryEntry]
 
 
-class _Journey:
+class _Migration:
     """A `migrate_to` entry and the related history on its source and target nodes."""
 
     def __init__(self, cluster: Cluster, resource: Resource, source: Node, departure: HistoryEntry) -> None:
@@ -48,78 +48,78 @@ class _Journey:
         self.source = source
         self.target = cluster.node_by_name.get(name)
         self.departure = departure
-        self.there = _entries(cluster, resource, name)
+        self.target_entries = _entries(cluster, resource, name)
         self.since = _changes_after(_entries(cluster, resource, source.name_lower), departure)
         """The entries on the source that changed the resource's state after the `migrate_to`."""
-        arrivals = [each for each in self.there if _is_step(each, "migrate_from", source.name_lower, name)]
+        arrivals = [each for each in self.target_entries if _is_step(each, "migrate_from", source.name_lower, name)]
         last = arrivals[0] if len(arrivals) == 1 else None
-        self.answered = self._answer(last, name)
+        self.resolved = self._is_resolved(last, name)
         """Whether the target has confirmed the outcome of the migration, or None if the histories prove neither."""
         self.arrival = last if last is not None and self._is_its_arrival(last) else None
 
-    def _answer(self, arrival: HistoryEntry | None, target: str) -> bool | None:
+    def _is_resolved(self, arrival: HistoryEntry | None, target: str) -> bool | None:
         departure = self.departure
         if any(_is_step(each, "migrate_from", target, self.source.name_lower) for each in self.since):
             return True  # the resource has since migrated back from the target
-        words = [each for each in self.there if _tells_state(each)]
+        words = [each for each in self.target_entries if _establishes_state(each)]
         # A later transition that acted on the source was computed after the migrate_to had finished.
-        later = [each for each in self.since if compare_decisions(each, departure) != 0]
+        later = [each for each in self.since if compare_transitions(each, departure) != 0]
         for word in (each for each in words if not _is_early(each, self.source.name_lower)):
-            if word is not arrival and (compare_decisions(word, departure) or 0) > 0:
+            if word is not arrival and (compare_transitions(word, departure) or 0) > 0:
                 return True
-            if word is not arrival and any(compare_decisions(word, each) in (0, 1) for each in later):
+            if word is not arrival and any(compare_transitions(word, each) in (0, 1) for each in later):
                 return True
-        if arrival is not None and compare_decisions(arrival, departure) in (0, 1):
-            ends = _changes_after(self.there, arrival)
-            if any(compare_decisions(each, departure) != 0 for each in ends):
+        if arrival is not None and compare_transitions(arrival, departure) in (0, 1):
+            ends = _changes_after(self.target_entries, arrival)
+            if any(compare_transitions(each, departure) != 0 for each in ends):
                 return True
         last = sort_entries(tuple(words))[-1] if words else None
-        if last is None or compare_decisions(last, departure) == -1 or _is_announcement_of(last, departure):
+        if last is None or compare_transitions(last, departure) == -1 or _is_announcement_of(last, departure):
             return False
         return None
 
     def _is_its_arrival(self, arrival: HistoryEntry) -> bool:
-        if compare_decisions(arrival, self.departure) == -1:
+        if compare_transitions(arrival, self.departure) == -1:
             return False
-        return bool(self.answered) or not _changes_after(self.there, arrival)
+        return bool(self.resolved) or not _changes_after(self.target_entries, arrival)
 
     @property
     def is_half_done(self) -> bool:
         """Whether only the `migrate_to` has happened, so that the `migrate_from` may still follow."""
         failed = any(
             each.task == "migrate_from" and each.status != _PENDING and not _is_done(each)
-            for each in self.there
-            if self.answered is None
+            for each in self.target_entries
+            if self.resolved is None
         )
-        return not (self.since or failed or _last_word(self.there).task == "migrate_to")
+        return not (self.since or failed or _latest_entry(self.target_entries).task == "migrate_to")
 
     @property
     def target_is_known(self) -> bool:
         """Whether the target has any completed result for the resource."""
-        return any(each.rc != _RC_UNKNOWN for each in self.there)
+        return any(each.rc != _RC_UNKNOWN for each in self.target_entries)
 
 
 def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
     """Update a resource's state from a successful `migrate_to` on the source node."""
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
-    journey = _Journey(cluster, resource, node, entry)
+    journey = _Migration(cluster, resource, node, entry)
     _wait_for_held_target(cluster, resource, journey)
     arrival, target = journey.arrival, journey.target
     if arrival is not None and _is_done(arrival) and all(_is_being_stopped(each) for each in journey.since):
         _dangle(resource, node)
         return
-    if journey.since and (arrival is not None or journey.answered is not False):
+    if journey.since and (arrival is not None or journey.resolved is not False):
         if arrival is None:
-            _note_unproven(cluster, resource, journey)
+            _record_unconfirmed(cluster, resource, journey)
         return
     resource.found.orig_role = STARTED
-    if target is None or not _is_up(cluster, target) or journey.answered:
-        if not journey.since and _is_made_anew(cluster, resource):
+    if target is None or not _is_up(cluster, target) or journey.resolved:
+        if not journey.since and _is_remote_connection(cluster, resource):
             _dangle(resource, node)
         elif not journey.since:
             _fail_stuck(resource)
-            _note_lost_target(cluster, resource, journey)
+            _record_lost_target(cluster, resource, journey)
     elif arrival is not None and arrival.status != _PENDING:
         _add_target(cluster, resource, target, failed=True)
     elif journey.target_is_known:
@@ -137,13 +137,13 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
     resource.found.orig_role = STARTED
-    journey = _Journey(cluster, resource, node, entry)
+    journey = _Migration(cluster, resource, node, entry)
     _wait_for_held_target(cluster, resource, journey)
     if not journey.since:
-        _note_lost_target(cluster, resource, journey)
-    if journey.since and journey.answered is None:
-        _note_unproven(cluster, resource, journey)
-    elif journey.target_is_known and not journey.answered:
+        _record_lost_target(cluster, resource, journey)
+    if journey.since and journey.resolved is None:
+        _record_unconfirmed(cluster, resource, journey)
+    elif journey.target_is_known and not journey.resolved:
         if journey.target is not None and _is_up(cluster, journey.target):
             _add_target(cluster, resource, journey.target, failed=False)
             cluster.possible_arrivals.append((resource, node.name_lower, journey.target))
@@ -162,7 +162,7 @@ def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, e
     if source is None or not _is_up(cluster, source) or all(each.rc == _RC_UNKNOWN for each in there):
         return
     # Use the source's own history: the resource is there from its last start or arrival until its next stop.
-    last = _last_word(there)
+    last = _latest_entry(there)
     if _is_step(last, "migrate_to", name, node.name_lower) and last.status != _PENDING:
         add_running(cluster, resource, source, failed=False)
 
@@ -175,7 +175,7 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
     """
     if not any(each.migrate_source for each in entries):
         return
-    last = _last_word(entries)
+    last = _latest_entry(entries)
     if _is_early_probe(last):
         if not may_be_sending(cluster, (last.migrate_source or "").lower()):
             cluster.outdated_probes.append((resource, node))
@@ -188,7 +188,7 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
         if may_start or not may_be_sending(cluster, source):
             cluster.possible_arrivals.append((resource, source, node))
         return
-    stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
+    stopped_itself = last.task == "stop" and _is_done(last) and is_self_initiated(last)
     # A failed migrate_from counts as active until the failure expires. Expiry does not stop the resource.
     expired = cluster.state.as_run and last.task == "migrate_from" and resource.found.orig_role <= STOPPED
     is_open = _found_nothing(last) or stopped_itself or expired
@@ -206,7 +206,7 @@ def may_be_sending(cluster: Cluster, source: str) -> bool:
         return False
     if cluster.options.fencing_enabled:
         return node.unclean and not can_fence(cluster, node)
-    return node.may_go_on_unseen
+    return node.may_be_partitioned
 
 
 def can_resolve_remote_nodes(cluster: Cluster) -> bool:
@@ -228,7 +228,7 @@ def _is_up(cluster: Cluster, node: Node) -> bool:
     return node.online or (cluster.state.as_run and node.is_remote_kind and node.may_run_something)
 
 
-def may_have_guest(node: Node, resource: Resource) -> bool:
+def may_host_migratable(node: Node, resource: Resource) -> bool:
     """Return whether a live-migratable resource is active on a node, or may be because its location is unknown."""
     found = resource.found
     if resource.is_connection or not (resource.settings.allow_migrate or found.pending_task == "migrate_to"):
@@ -236,20 +236,20 @@ def may_have_guest(node: Node, resource: Resource) -> bool:
     return node in found.running_on or not (found.running_on or node.index in found.known_on)
 
 
-def settle_possible_arrivals(cluster: Cluster) -> None:
+def resolve_possible_arrivals(cluster: Cluster) -> None:
     """Handle nodes that report a resource as stopped although it may have migrated to them since.
 
     If the resource runs elsewhere, it probably did not arrive, so the node is only probed, which causes no downtime.
     Otherwise the resource is stopped on that node before it starts anywhere.
     """
     for resource, node in cluster.outdated_probes:
-        _forget(resource, node)
+        _mark_unprobed(resource, node)
     for resource, name, target in cluster.possible_arrivals:
         found, source = resource.found, cluster.node_by_name.get(name)
         if target in found.running_on and found.orig_role <= STOPPED:
             # Both histories show the resource as stopped, which would allow a start without a prior stop.
             found.orig_role = STARTED
-            if not _is_made_anew(cluster, resource):
+            if not _is_remote_connection(cluster, resource):
                 _fail_stuck(resource)
         if target in found.running_on or target in found.dangling_sources:
             continue
@@ -261,8 +261,8 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
         source_unknown = source is not None and _is_up(cluster, source) and source.index not in found.known_on
         only_lost = bool(found.running_on) and all(is_lost(cluster, node) for node in found.running_on)
         is_elsewhere = bool(found.running_on or source_unknown) and not (only_lost or target.shutdown)
-        if not resource.managed or is_elsewhere or (not found.running_on and _is_made_anew(cluster, resource)):
-            _forget(resource, target)
+        if not resource.managed or is_elsewhere or (not found.running_on and _is_remote_connection(cluster, resource)):
+            _mark_unprobed(resource, target)
         elif found.running_on:
             found.dangling_sources.append(target)
         else:
@@ -274,7 +274,7 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
             fence_if_offline(cluster, resource, target)
 
 
-def _is_made_anew(cluster: Cluster, resource: Resource) -> bool:
+def _is_remote_connection(cluster: Cluster, resource: Resource) -> bool:
     """Return whether a resource is a remote connection, which is simply re-established after an aborted migration.
 
     Marking it as failed would wrongly indicate that the remote node is unreachable.
@@ -288,25 +288,25 @@ def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target:
     A probe would overwrite the early stop in the history, which is the only trigger for checking the target again.
     """
     there = _entries(cluster, resource, target.name_lower)
-    return bool(there) and _is_early(_last_word(there), source) and may_be_sending(cluster, source)
+    return bool(there) and _is_early(_latest_entry(there), source) and may_be_sending(cluster, source)
 
 
-def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
+def _record_unconfirmed(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
     """Record a possible arrival if the source has moved on from a migration that the target never confirmed."""
     target = journey.target
-    if journey.answered or target is None or not _is_up(cluster, target) or not journey.target_is_known:
+    if journey.resolved or target is None or not _is_up(cluster, target) or not journey.target_is_known:
         return
-    if _says_stopped(_last_word(journey.there)) and any(each.status != _PENDING for each in journey.since):
+    if _shows_stopped(_latest_entry(journey.target_entries)) and any(each.status != _PENDING for each in journey.since):
         cluster.possible_arrivals.append((resource, journey.source.name_lower, target))
 
 
-def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
+def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
     """Unmanage a resource while its migration target is quarantined for a pending reset.
 
     Such a node may be running the resource, but can be neither probed nor treated as lost.
     """
     target = journey.target
-    if cluster.state.as_run and target is not None and target.pending and not journey.answered and resource.managed:
+    if cluster.state.as_run and target is not None and target.pending and not journey.resolved and resource.managed:
         resource.managed = False
         cluster.note(
             f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there",
@@ -314,8 +314,8 @@ def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Journe
         )
 
 
-def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
-    if journey.target is not None and journey.target.unclean and not journey.answered:
+def _record_lost_target(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
+    if journey.target is not None and journey.target.unclean and not journey.resolved:
         cluster.possible_arrivals.append((resource, journey.source.name_lower, journey.target))
 
 
@@ -329,10 +329,10 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
         _is_step(each, "migrate_to", source, target.name_lower)
-        and (not _changes_after(here, each) or (bool(there) and _is_announcement_of(_last_word(there), each)))
+        and (not _changes_after(here, each) or (bool(there) and _is_announcement_of(_latest_entry(there), each)))
         for each in here
     )
-    stopped_early = bool(there) and _is_early_stop(_last_word(there))
+    stopped_early = bool(there) and _is_early_stop(_latest_entry(there))
     if (
         (sent or stopped_early or (target.unclean and cluster.state.as_run))
         and resource.managed
@@ -343,7 +343,7 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
         resource.found.dangling_sources.append(target)
 
 
-def _forget(resource: Resource, node: Node) -> None:
+def _mark_unprobed(resource: Resource, node: Node) -> None:
     """Mark a resource's state on a node as unknown, so that it is probed again."""
     current: Resource | None = resource
     while current is not None:
@@ -393,17 +393,17 @@ def _entries(cluster: Cluster, resource: Resource, node: str) -> Entries:
     return () if history is None else history.entries
 
 
-def _last_word(entries: Entries) -> HistoryEntry:
+def _latest_entry(entries: Entries) -> HistoryEntry:
     """Return the newest non-recurring entry, or the newest entry if all are recurring. `entries` must not be empty."""
     return sort_entries(tuple(each for each in entries if not each.interval_ms) or tuple(entries))[-1]
 
 
 def _changes_after(entries: Entries, reference: HistoryEntry) -> list[HistoryEntry]:
     """Return the entries after `reference` on the same node that establish the resource's state."""
-    return [each for each in entries if _tells_state(each) and compare_entries(each, reference) > 0]
+    return [each for each in entries if _establishes_state(each) and compare_entries(each, reference) > 0]
 
 
-def _tells_state(entry: HistoryEntry) -> bool:
+def _establishes_state(entry: HistoryEntry) -> bool:
     """Return whether an entry is a start, stop, migration step, or negative probe, which may have replaced a stop."""
     return entry.task in _CHANGES or _found_nothing(entry)
 
@@ -414,7 +414,7 @@ def _is_step(entry: HistoryEntry, task: str, source: str, target: str) -> bool:
 
 
 def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
-    return entry.task == "monitor" and bool(entry.migrate_target) and compare_decisions(entry, departure) == 0
+    return entry.task == "monitor" and bool(entry.migrate_target) and compare_transitions(entry, departure) == 0
 
 
 def _is_early_stop(entry: HistoryEntry) -> bool:
@@ -438,7 +438,7 @@ def _is_done(entry: HistoryEntry) -> bool:
     return entry.rc == 0 and entry.status == 0
 
 
-def _says_stopped(entry: HistoryEntry) -> bool:
+def _shows_stopped(entry: HistoryEntry) -> bool:
     return _found_nothing(entry) or (entry.task == "stop" and _is_done(entry))
 
 

@@ -91,12 +91,12 @@ class OperationReader:
         masked = is_masked_probe_failure(entry) and not _in_bundle(self.resource)
         expired = self._is_expired(entry)
         self._remap(entry, masked, expired)
-        if expired and self._is_void_by_age(entry, masked):
+        if expired and self._handle_expired(entry, masked):
             return
         if masked:
             self._succeed(entry, self.rc, masked)
             self._record(entry)
-            ban(self.cluster, self._banned_with(), self.node, "masked-probe-failure", entry.id)
+            ban(self.cluster, self._ban_target(), self.node, "masked-probe-failure", entry.id)
             return
         if self.status == PENDING:
             self._read_pending(entry)
@@ -105,7 +105,7 @@ class OperationReader:
         else:
             self._fail(entry)
 
-    def _banned_with(self) -> Resource:
+    def _ban_target(self) -> Resource:
         """Return the resource that a hard failure bans: the whole clone for an anonymous instance, otherwise itself."""
         return self.resource if self.resource.settings.unique else self.resource.top()
 
@@ -171,7 +171,7 @@ class OperationReader:
                 fencing = fence_action(self.cluster, remote, None, True, None)
                 order_actions(fencing, action, FIRST_IMPLIES_THEN)
 
-    def _is_void_by_age(self, entry: HistoryEntry, masked: bool) -> bool:
+    def _handle_expired(self, entry: HistoryEntry, masked: bool) -> bool:
         """Handle an expired result, and return whether it needs no further processing."""
         # Compare the original exit code, not the remapped one, so that the resource is probed again.
         if masked and entry.rc != self.expected:
@@ -335,8 +335,8 @@ class OperationReader:
         fail_role = role_after_failure(resource, entry.task, reaction)
         if self.status == NOT_INSTALLED:
             reaction = BAN if reaction == IGNORE else reaction
-            self._take_failure(entry, reaction, fail_role)
-            ban(cluster, self._banned_with(), self.node, "not-installed", entry.id)
+            self._apply_failure(entry, reaction, fail_role)
+            ban(cluster, self._ban_target(), self.node, "not-installed", entry.id)
             return
         if reaction == IGNORE or (reaction == RESTART_CONTAINER and entry.task == "stop"):
             self._succeed(entry, self.expected, False)
@@ -345,13 +345,13 @@ class OperationReader:
             if reaction == RESTART_CONTAINER and self.reaction <= RESTART:
                 self.reaction = reaction
             return
-        self._take_failure(entry, reaction, fail_role)
+        self._apply_failure(entry, reaction, fail_role)
         if self.status == ERROR_HARD:
-            ban(cluster, self._banned_with(), self.node, "hard-error", entry.id)
+            ban(cluster, self._ban_target(), self.node, "hard-error", entry.id)
         elif self.status == ERROR_FATAL:
-            ban_everywhere(cluster, self._banned_with(), "fatal-error", entry.id)
+            ban_everywhere(cluster, self._ban_target(), "fatal-error", entry.id)
 
-    def _take_failure(self, entry: HistoryEntry, reaction: int, fail_role: int) -> None:
+    def _apply_failure(self, entry: HistoryEntry, reaction: int, fail_role: int) -> None:
         cluster, resource, node = self.cluster, self.resource, self.node
         self.last_failure = entry
         if self.rc != RC_NOT_INSTALLED or cluster.options.symmetric:
@@ -381,7 +381,7 @@ class OperationReader:
         if fail_role != STARTED and resource.placement.next_role < fail_role:
             resource.placement.next_role = fail_role
         if fail_role == STOPPED:
-            fresh_banned_table(cluster, self._banned_with(), "on-fail", entry.id)
+            fresh_banned_table(cluster, self._ban_target(), "on-fail", entry.id)
 
 
 def _in_bundle(resource: Resource) -> bool:

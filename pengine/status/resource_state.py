@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.values.scalars import INFINITY
 from pengine.run.actions import fence_node, request_task
-from pengine.run.fencing_words import failed_there
+from pengine.run.fencing_words import resource_failure_reason
 from pengine.run.ledger import add_on_node, ban, fresh_banned_table
 from pengine.run.working import (
     Cluster,
@@ -207,7 +207,7 @@ def _apply_reaction(cluster: Cluster, resource: Resource, node: Node, reaction: 
         resource.found.failed = True
         request_task(cluster, resource, "demote", node, False)
     elif reaction == FENCE:
-        fence_node(cluster, node, failed_there(resource.id))
+        fence_node(cluster, node, resource_failure_reason(resource.id))
     elif reaction == STANDBY:
         node.standby = True
         node.standby_on_fail = True

@@ -16,7 +16,7 @@ from pengine.run.working import (
     Resource,
 )
 from pengine.status.history import read_resource_history
-from pengine.status.migration_history import settle_possible_arrivals
+from pengine.status.migration_history import resolve_possible_arrivals
 from pengine.status.node_states import read_node_state, read_remote_attributes, update_remote_state
 from pengine.vocabulary import (
     STARTED,
@@ -43,7 +43,7 @@ def read_status(cluster: Cluster) -> None:
         if node.is_remote_kind and not node.history_unpacked and _is_accounted_for(node):
             _history_pass(cluster, everything=False, also=node)
     _history_pass(cluster, everything=cluster.options.fencing_enabled)
-    settle_possible_arrivals(cluster)
+    resolve_possible_arrivals(cluster)
     _stop_failed_containers(cluster)
     _finish_remote_nodes(cluster)
 
@@ -111,16 +111,16 @@ def _finish_remote_nodes(cluster: Cluster) -> None:
         if not node.is_remote_kind:
             continue
         if cluster.state.as_run and connection is not None:
-            _heed_controller(cluster, node, connection)
+            _apply_recorded_remote_state(cluster, node, connection)
         if node.shutdown and connection is not None:
             connection.placement.next_role = STOPPED
         if not node.history_unpacked:
             update_remote_state(cluster, node)
-        if cluster.state.as_run and node.is_awaited:
+        if cluster.state.as_run and node.is_lost_and_drained:
             node.online = False
 
 
-def _heed_controller(cluster: Cluster, node: Node, connection: Resource) -> None:
+def _apply_recorded_remote_state(cluster: Cluster, node: Node, connection: Resource) -> None:
     """Apply the controller's recorded state of a remote node.
 
     A failed connection causes immediate fencing, because the controller has already tried to connect from every cluster

@@ -6,7 +6,7 @@ from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import is_name
 from pengine import graph
 from pengine.run.actions import notify_key, operation_key
-from pengine.run.fencing_words import told_reason
+from pengine.run.fencing_words import detailed_fencing_reason
 from pengine.run.resources import parameters_on
 from pengine.run.working import (
     Action,
@@ -14,7 +14,7 @@ from pengine.run.working import (
     Node,
     Resource,
 )
-from pengine.status.digest_check import name_host
+from pengine.status.digest_check import resolve_host_address
 from pengine.status.resource_state import current_node
 from pengine.vocabulary import (
     BUNDLE,
@@ -72,7 +72,7 @@ def describe_action(cluster: Cluster, action: Action) -> graph.Action:
     _add_attributes(cluster, described, action, meta)
     described.downed = _downed(cluster, action)
     if action.task == "stonith" and node is not None and action.reason is not None:
-        described.reason = told_reason(cluster, node, action.reason)
+        described.reason = detailed_fencing_reason(cluster, node, action.reason)
     if action.task == MAINTENANCE_TASK:
         described.maintenance = maintenance_changes(cluster)
     return described
@@ -142,7 +142,7 @@ def _add_attributes(cluster: Cluster, described: graph.Action, action: Action, m
     if resource is not None and (action.node is not None or resource.kind == PRIMITIVE):
         for name, value in parameters_on(cluster, resource, action.node).items():
             attributes.setdefault(name, value)
-        name_host(resource, attributes)
+        resolve_host_address(resource, attributes)
     for name, value in meta.items():
         if "#" in name or ":" in name:
             continue
@@ -202,8 +202,8 @@ def _add_clone_meta(attributes: dict[str, str], clone: Resource) -> None:
             attributes[f"CRM_meta_{prefix}_node_max"] = str(clone.settings.promoted_node_max)
 
 
-_WHILE_THERE = frozenset({"stop", "stopped", "demote", "demoted"})
-_ONCE_THERE = frozenset({"start", "running", "monitor", "promote", "promoted"})
+_TASKS_ON_CURRENT_HOST = frozenset({"stop", "stopped", "demote", "demoted"})
+_TASKS_ON_ASSIGNED_HOST = frozenset({"start", "running", "monitor", "promote", "promoted"})
 
 
 def _add_guest_meta(attributes: dict[str, str], resource: Resource, action: Action) -> None:
@@ -215,9 +215,9 @@ def _add_guest_meta(attributes: dict[str, str], resource: Resource, action: Acti
         task = action.meta.get("notify_operation", task)
     launcher = node.connection.launcher
     host: Node | None = None
-    if task in _WHILE_THERE:
+    if task in _TASKS_ON_CURRENT_HOST:
         host = current_node(launcher)
-    elif task in _ONCE_THERE:
+    elif task in _TASKS_ON_ASSIGNED_HOST:
         host = launcher.placement.assigned
     if host is not None:
         target = resource.meta.get("container-attribute-target")

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from pengine.graph import ANNOUNCED, MAY_ARRIVE_FROM, RSC_OP, Action, Graph, Synapse
 from pengine.run.actions import operation_key
 from pengine.run.working import Cluster, Resource
-from pengine.status.migration_history import can_resolve_remote_nodes, may_be_sending, may_have_guest
+from pengine.status.migration_history import can_resolve_remote_nodes, may_be_sending, may_host_migratable
 from pengine.vocabulary import PRIMITIVE
 
-_OF_ARRIVAL_ALONE = ("CRM_meta_on_fail", "CRM_meta_start_delay", "CRM_meta_record_pending")
+_MIGRATE_FROM_ONLY = ("CRM_meta_on_fail", "CRM_meta_start_delay", "CRM_meta_record_pending")
 
 
 def with_announcements(graph: Graph) -> Graph:
@@ -43,7 +43,7 @@ def with_announcements(graph: Graph) -> Graph:
     return replace(graph, synapses=tuple(synapses))
 
 
-def with_early_looks(graph: Graph, cluster: Cluster) -> Graph:
+def with_possible_arrivals(graph: Graph, cluster: Cluster) -> Graph:
     """Return the graph with `MAY_ARRIVE_FROM` set on stops and probes that a live migration may still follow.
 
     This happens if the source cannot be fenced, for example without quorum.
@@ -75,7 +75,7 @@ def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:
     lost = [node for node in cluster.nodes if may_be_sending(cluster, node.name_lower)]
     lost.sort(key=lambda node: not node.is_remote_kind)  # the last one is used, and cluster nodes stay lost longer
     guests = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE] if lost else []
-    return {each.id: node.name_lower for node in lost for each in guests if may_have_guest(node, each)}
+    return {each.id: node.name_lower for node in lost for each in guests if may_host_migratable(node, each)}
 
 
 def with_migration_sources(graph: Graph, cluster: Cluster) -> Graph:
@@ -106,7 +106,7 @@ def _remote_sources(cluster: Cluster, resource: Resource) -> list[str]:
     probes = resource.work.actions_by_key.get(operation_key(resource.id, "monitor"), ())
     hosts = (*resource.found.running_on, *(probe.node for probe in probes))
     nodes = [
-        *(node for node in hosts if node is not None and may_have_guest(node, resource)),
+        *(node for node in hosts if node is not None and may_host_migratable(node, resource)),
         *(cluster.node_by_name.get(source) for each, source, _ in cluster.possible_arrivals if each is resource),
     ]
     return sorted({node.name for node in nodes if node is not None and node.is_remote_kind and not node.is_known_down})
@@ -119,7 +119,7 @@ def _name(action: Action) -> str:
 
 def _announcement(number: int, arrival: Action) -> Action:
     assert arrival.resource is not None
-    attributes = {name: value for name, value in (arrival.attributes or {}).items() if name not in _OF_ARRIVAL_ALONE}
+    attributes = {name: value for name, value in (arrival.attributes or {}).items() if name not in _MIGRATE_FROM_ONLY}
     attributes |= {"CRM_meta_name": "monitor", "CRM_meta_op_target_rc": "7"}
     key = operation_key(arrival.resource.id, "monitor")
     return replace(arrival, id=number, task="monitor", task_key=key, internal_key=None, attributes=attributes)

@@ -26,7 +26,7 @@ _PROMOTABLE_PHASES = (
 )
 
 
-def order_bundle_phases(cluster: Cluster, resource: Resource) -> None:
+def order_promotable_phases(cluster: Cluster, resource: Resource) -> None:
     """Order the phases of a promotable clone or bundle: demote, stop, start, promote."""
     for first, then in _PROMOTABLE_PHASES:
         order_tasks(cluster, resource, first, resource, then, ORDERED)

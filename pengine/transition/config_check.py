@@ -45,7 +45,7 @@ def check_configuration_changes(cluster: Cluster, *, floating: bool = False) -> 
     Bundle connections that use their host's address can be compared only after the containers are assigned. If
     `floating` is true, only those connections are checked. Otherwise all other resources are checked.
     """
-    by_name = {history.id: _Namesakes() for _, history, _ in cluster.histories}
+    by_name = {history.id: _HistoryCandidates() for _, history, _ in cluster.histories}
     if by_name:
         for resource in cluster.resources:
             _index(resource, by_name)
@@ -68,10 +68,10 @@ def check_configuration_changes(cluster: Cluster, *, floating: bool = False) -> 
                 _check_last_failures(cluster, node, history, resources)
 
 
-_NOBODY: list[Resource] = []
+_NO_RESOURCES: list[Resource] = []
 
 
-class _Namesakes:
+class _HistoryCandidates:
     """The primitives that share a name in the history: a single resource, or the instances of an anonymous clone."""
 
     __slots__ = ("_by_node", "_uniform", "all")
@@ -92,11 +92,11 @@ class _Namesakes:
     def concerned(self, history: ResourceHistory, node: Node) -> list[Resource]:
         """Return the primitives that must be checked against a node's history."""
         if self._uniform and is_same_agent(self.all[0], history):
-            return self._by_node.get(node.index, _NOBODY)
+            return self._by_node.get(node.index, _NO_RESOURCES)
         return self.all
 
 
-def _index(resource: Resource, by_name: dict[str, _Namesakes]) -> None:
+def _index(resource: Resource, by_name: dict[str, _HistoryCandidates]) -> None:
     """Add a resource's primitives to the index by history name."""
     if resource.kind == PRIMITIVE:
         if resource.id in by_name:

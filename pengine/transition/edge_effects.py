@@ -9,9 +9,9 @@ from pengine.placement.node_choice import (
     compatible_instance,
     role_of,
 )
-from pengine.placement.primitive_assignment import record
+from pengine.placement.primitive_assignment import assign_to_node
 from pengine.run.actions import newest_action, order_actions, set_reason
-from pengine.run.ledger import note_without_partner
+from pengine.run.ledger import record_missing_instance
 from pengine.run.working import (
     Action,
     Cluster,
@@ -273,7 +273,7 @@ def _apply_interleaved(
         if partner is None:
             if not current and mark & (UNRUNNABLE_FIRST_BLOCKS | FIRST_IMPLIES_THEN):
                 changed |= _unassign(cluster, instance)
-                note_without_partner(cluster, instance, first.resource)
+                record_missing_instance(cluster, instance, first.resource)
             continue
         first_inner = _instance_action(partner, first_task, node, first.task not in ("stop", "stopped"))
         then_inner = _instance_action(
@@ -297,7 +297,7 @@ def _instance_action(instance: Resource, task: str, node: Node | None, inside: b
 def _unassign(cluster: Cluster, instance: Resource) -> int:
     """Unassign an instance that has no matching instance in the interleaved clone that it depends on."""
     before = _has_node(instance)
-    record(cluster, instance, None, forced=True, stop_if_fail=True)
+    assign_to_node(cluster, instance, None, forced=True, stop_if_fail=True)
     return CHANGED_THEN if before else 0
 
 

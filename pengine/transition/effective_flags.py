@@ -99,7 +99,7 @@ def _original_task(action: Action) -> str:
     if position >= 0:
         task = task[position + len("_notify_") :]
     resource = action.resource
-    if resource is not None and _judged_by(resource, task)[0].kind != PRIMITIVE:
+    if resource is not None and _relevant_instances(resource, task)[0].kind != PRIMITIVE:
         return task
     return BEGUN_BY.get(task, task)
 
@@ -107,7 +107,7 @@ def _original_task(action: Action) -> str:
 _INSIDE = frozenset({"promote", "promoted", "demote", "demoted", "notify", "notified"})
 
 
-def _judged_by(resource: Resource, task: str) -> list[Resource]:
+def _relevant_instances(resource: Resource, task: str) -> list[Resource]:
     """Return the instances whose actions determine a clone's or bundle's flags for a task.
 
     For promotion, demotion and notification in a bundle, these are the primitives inside the containers.
@@ -122,13 +122,13 @@ def _clone_flags(action: Action, resource: Resource, node: Node | None) -> int:
     inside = resource.bundled is not None and action.task in _INSIDE
     parts = resource.work.parts.get((task, inside))
     if parts is None:
-        parts = _parts(resource, action.task, task)
+        parts = _instance_actions(resource, action.task, task)
         resource.work.parts[(task, inside)] = parts
     flags = OPTIONAL | RUNNABLE | PSEUDO
     any_runnable = False
     if node is None:
         chosen = parts.newest
-        any_runnable = BEGUN_BY.get(task, task) in resource.work.resting_tasks
+        any_runnable = BEGUN_BY.get(task, task) in resource.work.settled_tasks
     else:
         chosen = parts.by_node.get(node.index, _NOTHING)
         # A group that has no action on the node does not block a stop or demotion there.
@@ -151,11 +151,11 @@ def _clone_flags(action: Action, resource: Resource, node: Node | None) -> int:
 _NOTHING: list[Action] = []
 
 
-def _parts(resource: Resource, about: str, task: str) -> InstanceActions:
+def _instance_actions(resource: Resource, about: str, task: str) -> InstanceActions:
     """Index the instances' actions for `task`. `about` is the task of the clone's or bundle's own action."""
     parts = InstanceActions()
     begun = BEGUN_BY.get(task, task)
-    for instance in _judged_by(resource, about):
+    for instance in _relevant_instances(resource, about):
         inner = newest_action(instance, task, None)
         if inner is None:
             continue

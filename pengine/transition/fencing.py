@@ -26,7 +26,7 @@ from pengine.run.working import (
     Node,
     Resource,
 )
-from pengine.status.migration_history import may_have_guest
+from pengine.status.migration_history import may_host_migratable
 from pengine.transition.notifications import order_notifications_after_fencing
 from pengine.transition.probes import may_be_on_remote
 from pengine.vocabulary import (
@@ -156,7 +156,7 @@ def _order_resource(cluster: Cluster, resource: Resource, fencing: Action) -> No
         _order_starts(cluster, resource, fencing)
         _order_stops(cluster, resource, fencing)
         if cluster.state.as_run:
-            _order_looks_for_migrant(cluster, resource, fencing)
+            _order_migration_checks(cluster, resource, fencing)
 
 
 def _order_starts(cluster: Cluster, resource: Resource, fencing: Action) -> None:
@@ -211,7 +211,7 @@ def _order_stops(cluster: Cluster, resource: Resource, fencing: Action) -> None:
             order_actions(fencing, demote, GUEST_ALLOWED | ORDERED)
 
 
-def _order_looks_for_migrant(cluster: Cluster, resource: Resource, fencing: Action) -> None:
+def _order_migration_checks(cluster: Cluster, resource: Resource, fencing: Action) -> None:
     """Order a migratable resource's stops and probes on other nodes after the fencing of a lost node.
 
     Until it is fenced, that node may still complete a live migration, so earlier results would prove nothing.
@@ -221,7 +221,7 @@ def _order_looks_for_migrant(cluster: Cluster, resource: Resource, fencing: Acti
         return  # avoid a loop: the fencing of a guest node waits for the probes of its launcher
     # If the source's history was cleaned up, only the target's history shows the migration.
     sources = (cluster.node_by_name.get(source) for each, source, _ in cluster.possible_arrivals if each is resource)
-    if resource.is_connection or not (may_have_guest(fencing.node, resource) or fencing.node in sources):
+    if resource.is_connection or not (may_host_migratable(fencing.node, resource) or fencing.node in sources):
         return
     for action in resource.work.actions:
         looks = action.task == "stop" or action.key == operation_key(resource.id, "monitor")
@@ -261,11 +261,11 @@ def fence_guest(cluster: Cluster, node: Node) -> Action:
         if connection_stop is not None:
             order_actions(connection_stop, fencing, ORDERED)
         if cluster.state.as_run:
-            _order_after_looks(launcher, fencing)
+            _order_after_launcher_probes(launcher, fencing)
     return fencing
 
 
-def _order_after_looks(launcher: Resource, fencing: Action) -> None:
+def _order_after_launcher_probes(launcher: Resource, fencing: Action) -> None:
     """Order a guest's fencing after its launcher's probes. After a refresh, the launcher only appears to be stopped."""
     for probe in launcher.work.actions_by_key.get(operation_key(launcher.id, "monitor"), ()):
         # Skip a probe that waits for a connection, because it may in turn wait for this fencing.

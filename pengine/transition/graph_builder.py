@@ -45,7 +45,7 @@ def build_graph(cluster: Cluster) -> Graph:
     builder = _Builder(cluster)
     for resource in cluster.resources:
         builder.add_resource(resource)
-    _tell_maintenance(cluster)
+    _add_maintenance_action(cluster)
     for action in reversed(cluster.actions):
         if not action.flags & IN_GRAPH:
             builder.add(action)
@@ -67,7 +67,7 @@ def build_graph(cluster: Cluster) -> Graph:
     )
 
 
-def _tell_maintenance(cluster: Cluster) -> None:
+def _add_maintenance_action(cluster: Cluster) -> None:
     """Add the pseudo-action that makes the controller record maintenance changes of remote and guest nodes."""
     if maintenance_changes(cluster):
         action = global_pseudo_action(cluster, MAINTENANCE_TASK)
@@ -82,7 +82,7 @@ class _Builder:
 
     def add_resource(self, resource: Resource) -> None:
         """Add the actions of a resource and its descendants. A clone's instances come before the clone."""
-        if resource.work.resting:
+        if resource.work.settled:
             return
         if resource.kind == BUNDLE:
             self._add_bundle(resource)

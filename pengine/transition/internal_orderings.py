@@ -18,9 +18,9 @@ from pengine.run.working import (
 )
 from pengine.transition.bundle_orderings import (
     order_address,
-    order_bundle_phases,
     order_bundled_clone,
     order_container,
+    order_promotable_phases,
 )
 from pengine.transition.unfencing import order_unfencing
 from pengine.vocabulary import (
@@ -52,7 +52,7 @@ def add_internal_orderings(cluster: Cluster) -> None:
     for resource in list(cluster.resources):
         if resource.work.shrinking:
             _add_for_shrinking(cluster, resource)
-        elif not resource.work.resting:
+        elif not resource.work.settled:
             _add_for(cluster, resource)
 
 
@@ -105,7 +105,7 @@ def _add_for_bundle(cluster: Cluster, bundle: Resource) -> None:
     _add_for_clone(cluster, clone)
     order_bundled_clone(cluster, bundle, clone)
     if clone.settings.promotable:
-        order_bundle_phases(cluster, bundle)
+        order_promotable_phases(cluster, bundle)
 
 
 def _add_for_primitive(cluster: Cluster, resource: Resource) -> None:
@@ -122,7 +122,7 @@ def _add_for_primitive(cluster: Cluster, resource: Resource) -> None:
         _order_with_launcher(cluster, resource, resource.launcher)
 
 
-def add_load_points(cluster: Cluster) -> None:
+def add_load_stopped_actions(cluster: Cluster) -> None:
     """Create each node's `load_stopped` pseudo-action, including for resources that will later be skipped."""
     if cluster.options.placement_strategy == "default":
         return
@@ -137,9 +137,9 @@ def add_load_points(cluster: Cluster) -> None:
                 indices.add(node.index)
                 if node.index not in made:
                     made.add(node.index)
-                    _load_point(cluster, node)
+                    _load_stopped_action(cluster, node)
     for index in sorted(cluster.left_out.load_points() - made) if cluster.left_out is not None else ():
-        _load_point(cluster, cluster.nodes_by_index[index])
+        _load_stopped_action(cluster, cluster.nodes_by_index[index])
 
 
 def _with_utilization(resource: Resource) -> Iterator[Resource]:
@@ -154,7 +154,7 @@ def _with_utilization(resource: Resource) -> Iterator[Resource]:
         yield from _with_utilization(part)
 
 
-def _load_point(cluster: Cluster, node: Node) -> Action:
+def _load_stopped_action(cluster: Cluster, node: Node) -> Action:
     stopped = global_pseudo_action(cluster, f"load_stopped_{node.name}")
     if stopped.node is None:
         stopped.place(node)
@@ -165,13 +165,13 @@ def _load_point(cluster: Cluster, node: Node) -> Action:
 def _order_load(cluster: Cluster, resource: Resource) -> None:
     """Order a resource's stops before `load_stopped`, and its starts after it, so that capacity is freed first."""
     for node in resource.found.running_on:
-        stopped = _load_point(cluster, node)
+        stopped = _load_stopped_action(cluster, node)
         key = operation_key(resource.id, "stop")
         request_ordering(cluster, resource, key, None, None, stopped.key, stopped, IF_ON_SAME_NODE_OR_TARGET)
     chosen = resource.placement.assigned
     nodes = cluster.nodes if resource.placement.unassigned else [chosen] if chosen is not None else []
     for node in sorted((node for node in nodes if cluster.entry_exists(resource, node)), key=lambda node: node.name):
-        stopped = _load_point(cluster, node)
+        stopped = _load_stopped_action(cluster, node)
         for task in ("start", "migrate_to"):
             key = operation_key(resource.id, task)
             request_ordering(cluster, None, stopped.key, stopped, resource, key, None, IF_ON_SAME_NODE_OR_TARGET)
@@ -258,7 +258,7 @@ def _add_for_clone(cluster: Cluster, clone: Resource) -> None:
     if clone.settings.promotable:
         order_tasks(cluster, clone, "demoted", clone, "stop", ORDERED)
         order_tasks(cluster, clone, "running", clone, "promote", UNRUNNABLE_FIRST_BLOCKS)
-    instances = sorted((instance for instance in clone.children if not instance.work.resting), key=instance_number)
+    instances = sorted((instance for instance in clone.children if not instance.work.settled), key=instance_number)
     for position, instance in enumerate(instances):
         _add_for(cluster, instance)
         order_tasks(cluster, clone, "start", instance, "start", UNRUNNABLE_FIRST_BLOCKS | THEN_IMPLIES_FIRST_GRAPHED)
@@ -276,7 +276,7 @@ def _add_for_clone(cluster: Cluster, clone: Resource) -> None:
 def _add_for_shrinking(cluster: Cluster, clone: Resource) -> None:
     """Add only the stop orderings, for a clone that needs no actions other than stopping some instances."""
     order_tasks(cluster, clone, "stop", clone, "stopped", UNRUNNABLE_FIRST_BLOCKS)
-    for instance in sorted((instance for instance in clone.children if not instance.work.resting), key=instance_number):
+    for instance in sorted((instance for instance in clone.children if not instance.work.settled), key=instance_number):
         for resource in _with_utilization(instance) if cluster.options.placement_strategy != "default" else ():
             _order_load(cluster, resource)
         if instance.kind == GROUP:
@@ -298,7 +298,7 @@ def _add_for_leaving_group(cluster: Cluster, group: Resource) -> None:
 
 
 def _order_promotable(cluster: Cluster, clone: Resource, instances: list[Resource]) -> None:
-    order_bundle_phases(cluster, clone)
+    order_promotable_phases(cluster, clone)
     previous: Resource | None = None
     for instance in instances:
         order_tasks(cluster, instance, "demote", instance, "promote", ORDERED)

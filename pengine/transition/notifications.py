@@ -40,7 +40,7 @@ def add_notifications(cluster: Cluster, clone: Resource, task: str, action: Acti
     post_done = _pseudo(cluster, clone, complete, "notified", "confirmed-post", task)
     for item in (post, post_done):
         item.priority = INFINITY
-        _take_runnable(item, complete)
+        _copy_runnable(item, complete)
     order_actions(pre, pre_done, ORDERED)
     order_actions(pre_done, action, ORDERED)
     order_actions(complete, post, FIRST_IMPLIES_THEN)
@@ -50,7 +50,7 @@ def add_notifications(cluster: Cluster, clone: Resource, task: str, action: Acti
     _order_phases(clone, task)
 
 
-def _take_runnable(action: Action, other: Action) -> None:
+def _copy_runnable(action: Action, other: Action) -> None:
     """Copy the runnable flag from `other` to `action`."""
     if other.flags & RUNNABLE:
         action.set(RUNNABLE)
@@ -96,7 +96,7 @@ def order_notifications_after_fencing(cluster: Cluster, resource: Resource, stop
     for kind, task in (("post", "notify"), ("confirmed-post", "notified")):
         action = request(cluster, resource, notify_key(resource.id, kind, "stonith"), task, None, optional)
         action.set(PSEUDO)
-        _take_runnable(action, fencing)
+        _copy_runnable(action, fencing)
         action.priority = INFINITY
         action.meta["notify_key_type"] = kind
         action.meta["notify_key_operation"] = "stonith"

@@ -76,8 +76,8 @@ def apply_orderings(cluster: Cluster) -> None:
 
 def _resolve(cluster: Cluster, wish: OrderingRequest) -> None:
     first_resource, then_resource = wish.first_resource, wish.then_resource
-    if (first_resource is not None and first_resource.work.resting) or (
-        then_resource is not None and then_resource.work.resting
+    if (first_resource is not None and first_resource.work.settled) or (
+        then_resource is not None and then_resource.work.settled
     ):
         return
     if first_resource is None:
@@ -166,7 +166,7 @@ class OrderingEngine(Updater):
             before = edge.action.changes.count
             if edge.settled == before + then.changes.count or edge.settled == -2 - before:
                 continue
-            changed |= self._evaluate_anew(then, edge)
+            changed |= self._evaluate_and_cache(then, edge)
             if changed & CHANGED_FIRST:
                 for after in reversed(edge.action.after):
                     self.update(after.action)
@@ -183,7 +183,7 @@ class OrderingEngine(Updater):
             for after in reversed(then.after):
                 self.update(after.action)
 
-    def _evaluate_anew(self, then: Action, edge: Edge) -> int:
+    def _evaluate_and_cache(self, then: Action, edge: Edge) -> int:
         """Evaluate an edge. If it has no effect, mark it to be skipped until one of its actions changes."""
         first = edge.action
         before = first.changes.count + then.changes.count
@@ -215,7 +215,7 @@ class OrderingEngine(Updater):
             and first.resource is not then.resource
             and not is_ancestor(first.resource, then.resource)
         ):
-            remapped = _remap(first)
+            remapped = _completion_action(first)
             if remapped is not first:
                 marks = edge.marks
                 edge.marks = 0
@@ -274,7 +274,7 @@ def _node_of(action: Action) -> Node | None:
     return nodes[0] if len(nodes) == 1 else None
 
 
-def _remap(action: Action) -> Action:
+def _completion_action(action: Action) -> Action:
     """Return the action that completes a collective resource's action, such as `running` for `start`."""
     resource = action.resource
     assert resource is not None

@@ -40,7 +40,7 @@ def schedule_probes(cluster: Cluster) -> None:
     """Schedule a probe for each resource on each usable node where its state is unknown."""
     if not cluster.options.enable_startup_probes:
         return
-    clones: dict[str, _Chosen] = {}
+    clones: dict[str, _ProbeInstances] = {}
     unknown: list[Resource] | None = None
     for node in cluster.nodes:
         if not (node.online or _is_unseen_guest(cluster, node)):
@@ -84,7 +84,7 @@ def _is_known(resource: Resource, nodes: set[int]) -> bool:
     return nodes <= known
 
 
-class _Chosen:
+class _ProbeInstances:
     """Selects the instance of an anonymous clone to probe on each node: one with history there, or one
     assigned there.
     """
@@ -106,7 +106,7 @@ class _Chosen:
         return self._known.get(node.index) or self._assigned.get(node.index, self._first)
 
 
-def _probe(cluster: Cluster, resource: Resource, node: Node, clones: dict[str, _Chosen]) -> None:
+def _probe(cluster: Cluster, resource: Resource, node: Node, clones: dict[str, _ProbeInstances]) -> None:
     if resource.kind == PRIMITIVE:
         _probe_primitive(cluster, resource, node)
     elif resource.kind == CLONE:
@@ -118,7 +118,7 @@ def _probe(cluster: Cluster, resource: Resource, node: Node, clones: dict[str, _
             _probe(cluster, child, node, clones)
 
 
-def _probe_bundle(cluster: Cluster, bundle: Resource, node: Node, clones: dict[str, _Chosen]) -> None:
+def _probe_bundle(cluster: Cluster, bundle: Resource, node: Node, clones: dict[str, _ProbeInstances]) -> None:
     for replica in bundle.replicas:
         if replica.ip is not None:
             _probe(cluster, replica.ip, node, clones)
@@ -130,7 +130,7 @@ def _probe_bundle(cluster: Cluster, bundle: Resource, node: Node, clones: dict[s
         order_replica_probes(cluster, bundle, replica, node)
 
 
-def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str, _Chosen]) -> None:
+def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str, _ProbeInstances]) -> None:
     sort_by_number(clone)
     if clone.id in cluster.departures:
         return  # a partially scheduled clone has already been probed on all nodes
@@ -145,7 +145,7 @@ def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str
         return
     chosen = clones.get(clone.id)
     if chosen is None:
-        chosen = clones[clone.id] = _Chosen(clone)
+        chosen = clones[clone.id] = _ProbeInstances(clone)
     _probe(cluster, chosen.on(node), node, clones)
 
 
@@ -167,7 +167,7 @@ def _probe_primitive(cluster: Cluster, resource: Resource, node: Node) -> None:
         return
     if node.is_guest and not _guest_stays(cluster, resource, node):
         return
-    _ask(cluster, resource, node)
+    _create_probe(cluster, resource, node)
 
 
 def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
@@ -209,11 +209,11 @@ def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
     return node.online
 
 
-def _ask(cluster: Cluster, resource: Resource, node: Node) -> None:
+def _create_probe(cluster: Cluster, resource: Resource, node: Node) -> None:
     probe = request(cluster, resource, operation_key(resource.id, "monitor"), "monitor", node, False)
     probe.clear(OPTIONAL)
     order_after_unfencing(cluster, resource, node, probe, ORDERED)
-    _expect(probe, resource, node)
+    _set_expected_rc(probe, resource, node)
     top = resource.top()
     if top.kind != CLONE:
         top = resource
@@ -226,7 +226,7 @@ def _ask(cluster: Cluster, resource: Resource, node: Node) -> None:
         request_ordering(cluster, resource, probe.key, probe, target, key, None, order)
 
 
-def _expect(probe: Action, resource: Resource, node: Node) -> None:
+def _set_expected_rc(probe: Action, resource: Resource, node: Node) -> None:
     if node not in resource.found.running_on:
         probe.meta["op_target_rc"] = "7"
     elif resource.found.orig_role == PROMOTED:

@@ -28,7 +28,7 @@ from pengine.vocabulary import (
 )
 
 # States of a remote connection during the transition
-UNKNOWN_STATE, ALIVE, RESTING, FAILED, GOING = 0, 1, 2, 3, 4
+UNKNOWN_STATE, ALIVE, RECONNECTING, FAILED, STOPPING = 0, 1, 2, 3, 4
 
 
 def order_remote_actions(cluster: Cluster) -> None:
@@ -101,7 +101,7 @@ def connection_state(node: Node, connection: Resource) -> int:
         if host is not None and host.unclean:
             return FAILED
         if not connection.found.failed:
-            return GOING
+            return STOPPING
         fenced = node.status_attributes.get("node_fenced", "0") not in ("", "0")
         if (
             connection.placement.next_role == STOPPED
@@ -114,7 +114,7 @@ def connection_state(node: Node, connection: Resource) -> int:
     if host is None:
         return UNKNOWN_STATE
     if host.unclean or not host.online or connection.found.migration_target is not None:
-        return RESTING
+        return RECONNECTING
     return ALIVE
 
 
@@ -166,14 +166,14 @@ def _order_on_remote(cluster: Cluster, action: Action, node: Node, connection: R
         else:
             _after_start(cluster, connection, action)
     elif task == "demote":
-        if state in (RESTING, UNKNOWN_STATE):
+        if state in (RECONNECTING, UNKNOWN_STATE):
             _after_start(cluster, connection, action)
     elif action.interval_ms:
         _after_start(cluster, connection, action, FIRST_IMPLIES_THEN)
     else:
         if task == "monitor" and state == FAILED:
             fence_node(cluster, node, "resources are in unknown state and connection is unrecoverable")
-        if state == GOING and current_node(connection) is not None:
+        if state == STOPPING and current_node(connection) is not None:
             _before_stop(cluster, action, connection, UNRUNNABLE_FIRST_BLOCKS)
         else:
             _after_start(cluster, connection, action)

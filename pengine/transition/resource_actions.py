@@ -77,7 +77,7 @@ def _create_group_actions(cluster: Cluster, group: Resource) -> None:
 def _create_stops(cluster: Cluster, collective: Resource) -> None:
     """Create only the stop actions of a clone that must stop some instances, or of a group instance within it."""
     for part in collective.children:
-        if part.work.resting:
+        if part.work.settled:
             continue
         if part.kind == GROUP:
             _create_stops(cluster, part)
@@ -103,11 +103,11 @@ class _InstanceStates:
         self.stopping = False
         self.restarting = False
 
-    def take(self, instance: Resource) -> None:
+    def add(self, instance: Resource) -> None:
         """Add the state of an instance or group member to the summary."""
         if instance.children:
             for child in instance.children:
-                self.take(child)
+                self.add(child)
             return
         starting = stopping = False
         for action in instance.work.actions:
@@ -130,7 +130,7 @@ def _create_bundle_actions(cluster: Cluster, bundle: Resource) -> None:
             if part is not None:
                 create_actions(cluster, part)
     for replica in bundle.replicas:
-        states.take(replica.container)
+        states.add(replica.container)
     _create_collective_actions(cluster, bundle, states)
     clone = bundle.bundled
     if clone is None:
@@ -148,9 +148,9 @@ def _create_clone_actions(cluster: Cluster, clone: Resource) -> None:
     departure = cluster.departures.get(clone.id)
     states.active = departure is not None and bool(departure.staying)
     for instance in clone.children:
-        if not instance.work.resting:
+        if not instance.work.settled:
             create_actions(cluster, instance)
-        states.take(instance)
+        states.add(instance)
     start, running, stop, stopped = _create_collective_actions(cluster, clone, states)
     if clone.settings.notify:
         add_notifications(cluster, clone, "start", start, running)
@@ -180,7 +180,7 @@ def _create_collective_actions(
 def _create_promotable_actions(cluster: Cluster, clone: Resource) -> None:
     promoting = demoting = False
     for instance in clone.children:
-        if instance.work.resting:
+        if instance.work.settled:
             continue
         create_actions(cluster, instance)
         promoting = promoting or _any_required(instance, "promote")

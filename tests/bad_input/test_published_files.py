@@ -12,13 +12,13 @@ from cib.schema import validate_root
 from cib.tree.xml import ParseError, parse, parse_xml
 from crmd.classic.haresources import parse_haresources
 from heartbeat.config.authkeys import parse_authkeys
-from heartbeat.config.authkeys_editing import sealing_with
+from heartbeat.config.authkeys_editing import with_active_key
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Bcast
 from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
 from manage.history.source import open_source
-from manage.language.doubts import doubts
+from manage.language.doubts import warnings_for_object
 from manage.language.parse import parse_line
 from pengine.document.histories import _history_entry
 
@@ -40,7 +40,7 @@ def test_the_joined_log_of_a_report_makes_no_node_of_it(tmp_path, kind, above):
         assert [node.name for node in source.nodes] == ["n1", "n2"]
         assert (source.nodes[0].inputs / "pe-input-1").exists()
     finally:
-        source.give_up()
+        source.close()
 
 
 @pytest.mark.parametrize(
@@ -104,12 +104,12 @@ def test_a_unit_may_have_colons():
     ],
 )
 def test_false_quotes_in_a_value_are_told(line):
-    (told,) = doubts(parse_line(line))
+    (told,) = warnings_for_object(parse_line(line))
     assert "where a quotation mark is meant" in told
 
 
 def test_an_apostrophe_in_a_text_is_no_false_quote():
-    assert not doubts(parse_line('primitive a Dummy params subject="the users\u2019"'))
+    assert not warnings_for_object(parse_line('primitive a Dummy params subject="the users\u2019"'))
 
 
 def test_auth_needs_no_blank():
@@ -118,7 +118,7 @@ def test_auth_needs_no_blank():
 
 def test_the_key_to_seal_with_is_changed_in_such_a_file_too():
     data = b"auth1\n1 sha256 s3cret\n2 sha256 an0ther\n"
-    changed = sealing_with(data, parse_authkeys(data, Path("authkeys")).keys, 2)
+    changed = with_active_key(data, parse_authkeys(data, Path("authkeys")).keys, 2)
     assert changed == data.replace(b"auth1", b"auth2")
 
 

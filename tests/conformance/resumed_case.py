@@ -15,7 +15,7 @@ from lxml import etree
 
 from cib.document import Document
 from cib.requests import Request
-from cib.upgrade.present_form import in_present_form
+from cib.upgrade.present_form import upgrade_with_status
 from cib.values.attribute_names import base_name
 from cib.values.parameter_digests import WITH_REMOTE_NODES
 from crmd.events import ScheduleFailed
@@ -50,7 +50,7 @@ Deed = tuple[str, str, str]
 
 def recorded(path: Path) -> etree._Element:
     """The case as it is."""
-    return in_present_form(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
+    return upgrade_with_status(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
 
 
 def _state(root: etree._Element) -> ClusterState:
@@ -160,7 +160,7 @@ class ResumedCase(StagedCase):
                 continue
             start = Operation(resource.id, CONNECTION, "start", 0, 500, {}, told, transition_key="0:0:0:resumed")
             member = self.controller(holders[0])._member  # noqa: SLF001
-            member.connections.order(Order(OrderStamp(0, 0, "", 0), start), self.now)
+            member.connections.handle_request(Order(OrderStamp(0, 0, "", 0), start), self.now)
             self.give(holders[0], TimerFired("remote.search"))
         self.run(1000)
 

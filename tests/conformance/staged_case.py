@@ -11,7 +11,7 @@ from lxml import etree
 
 from cib.configuration import remote_nodes
 from cib.document import Document
-from cib.upgrade.present_form import in_present_form
+from cib.upgrade.present_form import upgrade_with_status
 from cib.values.attribute_names import base_name
 from lab.simulator.agents import AgentFault
 from lab.simulator.machine import SimulatedMachine
@@ -34,7 +34,7 @@ Place = tuple[str, str, bool]
 
 def configuration(path: Path) -> etree._Element:
     """The case without its past, with one device that fences all nodes; what agents had said of nodes is configured."""
-    root = in_present_form(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
+    root = upgrade_with_status(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
     cluster = schedule(unpack(Document.from_bytes(etree.tostring(root))), 0).cluster
     with_one_device(root, cluster)
     configure_what_agents_said(root, cluster)

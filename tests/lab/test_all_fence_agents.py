@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from manage.agents.metadata import agent_types, ask_fence_agent
+from manage.agents.metadata import agent_types, run_fence_agent
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.device_registry import DeviceRegistry
 from stonith.events import DevicesChanged
@@ -43,7 +43,7 @@ def described() -> dict[str, str]:
     if len(kinds) < 10:
         pytest.skip("fence-agents is missing")
     with ThreadPoolExecutor(4) as pool:
-        return dict(zip(kinds, pool.map(lambda kind: ask_fence_agent(kind, "metadata", {}).out, kinds), strict=True))
+        return dict(zip(kinds, pool.map(lambda kind: run_fence_agent(kind, "metadata", {}).out, kinds), strict=True))
 
 
 def plan(registry: DeviceRegistry, action: FenceAction, usable: list[Device], *, up: bool = False) -> str:
@@ -61,8 +61,8 @@ def test_what_is_planned_with_each_agent_is_what_it_can_do(described: dict[str, 
         both.configure(DevicesChanged((device, power), (TopologyLevel("node2", 1, ("a", "power")),)))
         try:
             for registry in (alone, both):
-                registry.learn(device, 0, text)
-                registry.learn(power, 0, described["fence_apc"])
+                registry.store_metadata(device, 0, text)
+                registry.store_metadata(power, 0, described["fence_apc"])
         except MetadataError as error:
             problems.append(f"{kind}: {error}")
             continue
@@ -96,6 +96,6 @@ def test_a_node_that_is_up_gets_back_what_agents_took_and_only_there_where_they_
     for kind in TAKES_MORE_THAN_POWER & set(described):
         device, registry = Device("a", kind, {}), DeviceRegistry()
         registry.configure(DevicesChanged((device,)))
-        registry.learn(device, 0, described[kind])
+        registry.store_metadata(device, 0, described[kind])
         elsewhere = plan(registry, "on", [device], up=True)
         assert elsewhere == ("" if kind in ("fence_scsi", "fence_mpath") else "on a"), kind

@@ -9,7 +9,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.document_source import opened
+from console.document_source import open_origin
 from lab.probe import boottime_ms
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.unit.console.test_pages import words
@@ -34,7 +34,7 @@ def test_history_shows_the_failover_its_cause_and_missing_nodes(make_cluster: Cl
     shutil.copytree(places.state / "pengine", part / "pengine")
     shutil.copytree(places.cib, part / "cib")
     shutil.copy(node.file("/var/log/ha-log"), part / "ha-log.txt")
-    with opened(tmp_path / "report", "the night") as origin:
+    with open_origin(tmp_path / "report", "the night") as origin:
         browser = let_in(origin)
         answer = browser.get("/api/v1/history").json()
         assert [one["node"] for one in answer["missing"]] == ["node2"]

@@ -69,7 +69,7 @@ def test_a_node_is_patched_fenced_and_confirmed_as_off(make_cluster: ClusterMake
     async def night() -> None:
         door = lab["node1"].directories().crmd_socket
         async with house(tmp_path, "", door=door) as here, here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             await play(Person(browser))
 
     asyncio.run(night())
@@ -83,7 +83,7 @@ def test_a_job_reports_a_failed_stop_and_its_fencing(make_cluster: ClusterMaker,
     async def night() -> None:
         door = lab["node1"].directories().crmd_socket
         async with house(tmp_path, "", door=door) as here, here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             person = Person(browser)
             lab["node1"].run(["crm", "-w", "resource", "ban", "four", "node1"])
             (lab.directory / "faults/four.stop.node2").write_text("1\n")

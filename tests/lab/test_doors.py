@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from ipc.permissions import DOOR_OF, Deed, Right, Who, right
+from ipc.permissions import ACCESS_POINT_OF, ClientCategory, Privilege, Right, right
 from lab.namespaces.lab import Lab
 from tests.lab.conftest import ClusterMaker
 from tests.lab.people import add_people, run_as
@@ -56,53 +56,53 @@ METADATA = 'from crmd.client import Client; Client.connect().metadata("ocf:heart
 LOOKING = 'from crmd.client import Client; Client.connect().look_around("node1")'
 CHANGING = "from crmd.client import Client; Client.connect().change_files(None, trial=True)"
 
-DEEDS: dict[Deed, tuple[str, ...]] = {
-    Deed.ASK_STATUS: ("heartbeat status | grep -q ^view",),
-    Deed.STOP_NODE: ("heartbeat stop | grep 'is stopped on'",),
-    Deed.RELOAD: ("heartbeat reload",),
-    Deed.BE_DAEMON: (says("heartbeat_socket", 'Attach("lrmd", 1)'),),
-    Deed.ASK_AGENTS: (
+DEEDS: dict[Privilege, tuple[str, ...]] = {
+    Privilege.ASK_STATUS: ("heartbeat status | grep -q ^view",),
+    Privilege.STOP_NODE: ("heartbeat stop | grep 'is stopped on'",),
+    Privilege.RELOAD: ("heartbeat reload",),
+    Privilege.BE_DAEMON: (says("heartbeat_socket", 'Attach("lrmd", 1)'),),
+    Privilege.ASK_AGENTS: (
         says("lrmd_socket", 'RunOnce(1, AgentName("ocf", "heartbeat", "Dummy"), "validate-all", 9000)'),
         says("lrmd_socket", 'ListAgents(1, "ocf")'),
     ),
-    Deed.ORDER: (says("lrmd_socket", 'Hello("crmd")'),),
-    Deed.SEE_CLUSTER: ("crmadmin -D", f"{sys.executable} -c '{METADATA}'"),
-    Deed.READ: ("cibadmin -Q -o constraints", "cibadmin -Q -A \"//nvpair[@name='hidden']\""),
-    Deed.READ_PRIVATE: ("attrd_updater -N node1 -n note -Q", "attrd_updater -N node1 -n hidden -Q"),
-    Deed.WRITE: (
+    Privilege.ORDER: (says("lrmd_socket", 'Hello("crmd")'),),
+    Privilege.SEE_CLUSTER: ("crmadmin -D", f"{sys.executable} -c '{METADATA}'"),
+    Privilege.READ: ("cibadmin -Q -o constraints", "cibadmin -Q -A \"//nvpair[@name='hidden']\""),
+    Privilege.READ_PRIVATE: ("attrd_updater -N node1 -n note -Q", "attrd_updater -N node1 -n hidden -Q"),
+    Privilege.WRITE: (
         MODIFY.format(section="constraints", xml=RULE),
         MODIFY.format(section="crm_config", xml=OPTION),
     ),
-    Deed.SETTLE: (
+    Privilege.SETTLE: (
         "crm_resource --cleanup --resource one --node node1",
         "crm_resource --cleanup --resource three --node node1",
     ),
-    Deed.CHANGE_FILES: (f"{sys.executable} -c '{CHANGING}'",),
-    Deed.RUN_COMMANDS: (f"{sys.executable} -c '{LOOKING}'",),
-    Deed.ACT_FOR: (f"{ACTING} && cibadmin -Q -n -A /cib | grep 'update-user=\"another\"'",),
-    Deed.HAVE_CARRIED_OUT: (
+    Privilege.CHANGE_FILES: (f"{sys.executable} -c '{CHANGING}'",),
+    Privilege.RUN_COMMANDS: (f"{sys.executable} -c '{LOOKING}'",),
+    Privilege.ACT_FOR: (f"{ACTING} && cibadmin -Q -n -A /cib | grep 'update-user=\"another\"'",),
+    Privilege.HAVE_CARRIED_OUT: (
         f"{sys.executable} -c 'import socket; socket.socket(socket.AF_UNIX).connect(\"/run/pacekeeper/tools.socket\")'",
     ),
-    Deed.LOG_IN: (f"{LOGIN} CIB_passwd=${{CIB_passwd:-guess}} cibadmin -Q",),
-    Deed.TOUCH_STATE: ("cat /var/lib/pacekeeper/cib/cib.xml",),
-    Deed.TOUCH_SECRETS: ("cat /var/lib/pacekeeper/secrets/one/password", "cat /etc/ha.d/authkeys"),
-    Deed.TOUCH_SHADOWS: (
+    Privilege.LOG_IN: (f"{LOGIN} CIB_passwd=${{CIB_passwd:-guess}} cibadmin -Q",),
+    Privilege.TOUCH_STATE: ("cat /var/lib/pacekeeper/cib/cib.xml",),
+    Privilege.TOUCH_SECRETS: ("cat /var/lib/pacekeeper/secrets/one/password", "cat /etc/ha.d/authkeys"),
+    Privilege.TOUCH_SHADOWS: (
         "crm_shadow --create-empty own --batch --force && CIB_shadow=own cibadmin -Q",
         OF_ROOT,
     ),
 }
 """What each tries. Where two things are tried, the first is what lists allow, or what is one's own; both need a yes."""
-LAST = (Deed.ORDER, Deed.STOP_NODE)
+LAST = (Privilege.ORDER, Privilege.STOP_NODE)
 """For who may: the controller is sent away, and the node ends."""
-SHOWN_BY_THE_DAEMONS = Deed.BE_DAEMON
+SHOWN_BY_THE_DAEMONS = Privilege.BE_DAEMON
 """Root's executor has its place: without it nothing would run here. Who took it would end what runs."""
 
 
-def found(deed: Deed, run: Callable[[str], int], name: str) -> tuple[bool, ...]:
+def found(deed: Privilege, run: Callable[[str], int], name: str) -> tuple[bool, ...]:
     return tuple(run(line.replace("{0}", name)) == 0 for line in DEEDS[deed])
 
 
-def expected(deed: Deed, *roles: Who) -> tuple[bool, ...]:
+def expected(deed: Privilege, *roles: ClientCategory) -> tuple[bool, ...]:
     """What comes of the lines above by the table."""
     rights = {right(who, deed) for who in roles}
     if Right.YES in rights:
@@ -135,28 +135,33 @@ def test_everybody_may_do_what_the_table_says_and_nothing_else(make_cluster: Clu
     lab = make_cluster(1, fencing=False).lab
     node = lab["node1"]
     prepare(lab)
-    told: dict[tuple[str, Deed], tuple[bool, ...]] = {}
-    wanted: dict[tuple[str, Deed], tuple[bool, ...]] = {}
+    told: dict[tuple[str, Privilege], tuple[bool, ...]] = {}
+    wanted: dict[tuple[str, Privilege], tuple[bool, ...]] = {}
 
-    def walk(name: str, deeds: list[Deed], *roles: Who) -> None:
+    def walk(name: str, deeds: list[Privilege], *roles: ClientCategory) -> None:
         for deed in deeds:
             told[name, deed] = found(deed, lambda line: run_as(node, name, line).returncode, name)
             wanted[name, deed] = expected(deed, *roles)
 
-    walk("member", list(DOOR_OF), Who.MEMBER)
+    walk("member", list(ACCESS_POINT_OF), ClientCategory.MEMBER)
     node.run(["crm", "configure", "property", "enable-acl=true"])
     for name, who in {
-        "hacluster": Who.HACLUSTER, "listed": Who.LISTED, "unlisted": Who.UNLISTED, "plain": Who.OTHER,
+        "hacluster": ClientCategory.HACLUSTER, "listed": ClientCategory.LISTED, "unlisted": ClientCategory.UNLISTED, "plain": ClientCategory.OTHER,
     }.items():  # fmt: skip
-        walk(name, list(DOOR_OF), who)
+        walk(name, list(ACCESS_POINT_OF), who)
     alice = {"CIB_server": node.address, "CIB_user": "alice", "CIB_passwd": "secret", "CIB_ca_file": "/etc/ca.pem"}
-    for deed in DOOR_OF:
+    for deed in ACCESS_POINT_OF:
         told["alice", deed] = found(
             deed, lambda line: lab.client.run(["sh", "-c", line], check=False, env=alice).returncode, "alice"
         )
-        wanted["alice", deed] = expected(deed, Who.REMOTE)
-    walk("root", [deed for deed in DOOR_OF if deed not in (SHOWN_BY_THE_DAEMONS, *LAST)], Who.ROOT, Who.DAEMONS)
-    walk("root", list(LAST), Who.ROOT, Who.DAEMONS)
+        wanted["alice", deed] = expected(deed, ClientCategory.REMOTE)
+    walk(
+        "root",
+        [deed for deed in ACCESS_POINT_OF if deed not in (SHOWN_BY_THE_DAEMONS, *LAST)],
+        ClientCategory.ROOT,
+        ClientCategory.DAEMONS,
+    )
+    walk("root", list(LAST), ClientCategory.ROOT, ClientCategory.DAEMONS)
     assert {key: value for key, value in told.items() if value != wanted[key]} == {}
 
 

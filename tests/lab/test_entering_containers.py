@@ -81,7 +81,7 @@ class Executor:
 
     def begin(self, action: str, agent: str = "Agent") -> int:
         identity = "unknown"
-        if first := first_process.remembered(self.place / "note"):
+        if first := first_process.load_cached(self.place / "note"):
             identity = first.identity
             first.close()
         words = ("b-podman-0", str(self.place), f"{self.place}/note", identity, f"lab/{agent}", action)
@@ -94,7 +94,7 @@ class Executor:
 
     def end(self, run_id: int) -> tuple[int, str]:
         self.until(lambda: run_id in self._ends)
-        self.processes.over(run_id, signalled=False)
+        self.processes.release_run(run_id, signalled=False)
         end = self._ends[run_id]
         return end.exit_code - end.signal, end.output + end.errors
 

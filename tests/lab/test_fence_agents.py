@@ -12,7 +12,7 @@ import pytest
 
 from ipc.units import Milliseconds, WallSeconds
 from lrmd.messages import AgentName, Operation
-from manage.agents.agent_process import ask_agent
+from manage.agents.agent_process import run_agent_locally
 from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,
@@ -35,7 +35,7 @@ NOW = Milliseconds(1000)
 
 def ask(device: str, agent: str, action: str, timeout_ms: int, parameters: dict[str, str]) -> tuple[int, str]:
     """Run an agent as the executor runs it."""
-    done = ask_agent(Operation(device, AgentName("stonith", "", agent), action, 0, timeout_ms, parameters))
+    done = run_agent_locally(Operation(device, AgentName("stonith", "", agent), action, 0, timeout_ms, parameters))
     return done.code, done.output.decode()
 
 

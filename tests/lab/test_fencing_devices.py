@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from ipc.complaint import complaint
+from ipc.complaint import fence_agent_error
 from manage.agents import agent_process
 from manage.certificates import issue, make_ca
 from stonith.device import Device
@@ -111,8 +111,8 @@ def test_a_board_that_does_not_answer_is_told_by_the_cause_and_not_by_the_agents
         port = closed.getsockname()[1]
         asked = f"action=status\nip=127.0.0.1\nipport={port}\nusername=admin\npassword=a\nssl_insecure=1\n"
         done = subprocess.run(["fence_redfish"], input=asked, capture_output=True, text=True, check=False)
-    assert "Connection refused" in complaint(done.stderr)
-    assert "for usage" not in complaint(done.stderr)
+    assert "Connection refused" in fence_agent_error(done.stderr)
+    assert "for usage" not in fence_agent_error(done.stderr)
 
 
 IPMITOOL = """#!/bin/sh

@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 import pytest
 
 from cib.document import Document
-from crmsh.tools.membership_words import put_words
+from crmsh.tools.membership_words import convert_timestamps
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
 from lab.namespaces.settled import ALARMS
@@ -68,7 +68,7 @@ class Mixed:
     def replica(self, node: str) -> bytes:
         """Its CIB, in the words of today's cibadmin."""
         document = Document.from_bytes(self.run(node, "cibadmin -Q").encode(), node)
-        put_words(document.root)
+        convert_timestamps(document.root)
         return document.to_compact_bytes()
 
     def start(self, node: str) -> None:

@@ -5,7 +5,7 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from manage.wizards.definition import load, slots
+from manage.wizards.definition import all_parameters, load
 from manage.wizards.describing import page_text
 
 
@@ -26,7 +26,7 @@ def page(
     tell which wizards are run.
     """
     wizard = load(name)
-    examples = {slot.name: slot.parameter.example for slot in slots(wizard) if slot.name in also}
+    examples = {slot.name: slot.parameter.example for slot in all_parameters(wizard) if slot.name in also}
     text = page_text(wizard, {**examples, **(given or {})})
     for example, value in (instead or {}).items():
         assert example in text, example

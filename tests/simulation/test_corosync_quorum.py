@@ -10,7 +10,7 @@ from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.third_party import ARBITER
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
-from manage.drill.votes import of_corosync
+from manage.drill.votes import corosync_votes
 from tests.simulation.scripted_ring import ScriptedRing
 from tests.unit.heartbeat.corosync.test_quorum_settings import DEVICE, conf
 
@@ -64,9 +64,9 @@ def test_the_half_that_wins_the_tie_stays_on(rule, winners):
 def test_the_drill_predicts_which_half_takes_over():
     ring = ScriptedRing(4, watchdogs=True)
     for options, down in (("auto_tie_breaker=1", ["web"]), (f"{DEVICE} device.votes=1", [])):
-        votes = of_corosync(parse(conf(4, options)), list(ring.totem.ids.items()))
+        votes = corosync_votes(parse(conf(4, options)), list(ring.totem.ids.items()))
         drill = Forecaster(ring.dc().controller.core.document, Evidence(votes=votes), 0)
-        assert (drill.of_nodes("n3", "n4").down, drill.of_nodes("n4").down) == (down, [])
+        assert (drill.predict_node_loss("n3", "n4").down, drill.predict_node_loss("n4").down) == (down, [])
 
 
 def reunited_after_a_change_on_n1():

@@ -7,12 +7,12 @@ import pytest
 from console.answers.findings import health
 from console.answers.resource_details import resource_details
 from console.document_source import FileOrigin
-from console.picture import Watcher
+from console.picture import SnapshotCache
 from crmd.messages import CleanupResource
 from lab.simulator import agents
 from lab.simulator.scenario import connection, primitive
 from lrmd.events import AgentExited
-from manage.status.served import read_served
+from manage.status.served import read_status_with_services
 from tests.simulation.diagnosed_cluster import KINDS, Kind, cluster, saved
 from tests.unit.crmsh.shell import run
 
@@ -30,7 +30,7 @@ def _agents_print_errors(monkeypatch, tmp_path):
 
 
 def status(stage):
-    return read_served(stage.controller("a").document.to_bytes())
+    return read_status_with_services(stage.controller("a").document.to_bytes())
 
 
 def service(stage):
@@ -38,7 +38,7 @@ def service(stage):
 
 
 def console(cib):
-    return Watcher(FileOrigin(cib, cib.name)).picture()
+    return SnapshotCache(FileOrigin(cib, cib.name)).snapshot()
 
 
 def crash(stage, kind):
@@ -123,7 +123,7 @@ def test_group_that_waits_for_fencing_blames_no_member(tmp_path):
     stage.crash_and_view("b")
     stage.run(3000)
 
-    assert "crm explain" not in [each.action for each in console(saved(stage, tmp_path)).ways_out("fs")]
+    assert "crm explain" not in [each.action for each in console(saved(stage, tmp_path)).remedies("fs")]
 
 
 @pytest.mark.parametrize("name", REPLICATED)

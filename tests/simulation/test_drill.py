@@ -15,7 +15,7 @@ from lab.simulator.stage import Stage
 from manage.drill import text
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
-from manage.drill.votes import Votes, of_corosync
+from manage.drill.votes import Votes, corosync_votes
 from stonith.messages import DeviceAnswer
 from tests.simulation.test_remote_nodes import REMOTES, running
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
@@ -59,7 +59,7 @@ def test_each_single_loss_ends_as_foretold(seed):
     nodes, configured = configuration(seed)
     for lost in nodes:
         cluster = running_cluster(*nodes, cib=configured)
-        loss = Forecaster(document_of(cluster), Evidence(), NOW).of_nodes(lost)
+        loss = Forecaster(document_of(cluster), Evidence(), NOW).predict_node_loss(lost)
         primitives = {"a": "a", "b": "b", "c": "c", "g": "e"}
         before = {service: tuple(cluster.where(name)) for service, name in primitives.items()}
         foretold = before | {fate.service: fate.after for fate in loss.fates}
@@ -92,7 +92,7 @@ def test_the_worst_comes_first_with_what_mends_it(pair):
 
 def test_earlier_starts_tell_how_long_it_takes(pair):
     seen = Evidence(starts=(Starts(1, [Timed("a", "n2", "start", NOW - 7200, 3000)]),), deadtime_ms=2000)
-    loss = Forecaster(pair.copy(), seen, NOW).of_nodes("n1")
+    loss = Forecaster(pair.copy(), seen, NOW).predict_node_loss("n1")
     assert text.cells(loss, NOW)[1:5] == ("well", "a to n2", "about 5 s", "2 h ago, in 3 s")
 
 
@@ -104,7 +104,7 @@ def test_without_a_device_for_it_the_services_of_a_node_stay_down(pair):
     values = device.makeelement("instance_attributes", id="only")
     values.append(device.makeelement("nvpair", id="only-n2", name="pcmk_host_list", value="n2"))
     device.append(values)
-    loss = Forecaster(Document.from_bytes(document.to_bytes()), Evidence(), NOW).of_nodes("n1")
+    loss = Forecaster(Document.from_bytes(document.to_bytes()), Evidence(), NOW).predict_node_loss("n1")
     assert (loss.down, loss.device) == (["a"], "none")
     assert loss.mends == ("Configure a fencing device for n1: run 'crm cluster fence-setup'",)
 
@@ -202,7 +202,7 @@ def test_a_replica_is_judged_by_what_its_agent_has_noted(score, data, then, repl
     document.root.find(".//nvpair[@id='n2-pg-data-status']").set("value", data)
     losses = forecast_of(Document.from_bytes(document.to_bytes()))
     cells = text.cells(losses["n1"], NOW)
-    assert (cells[2], cells[5], text.then(losses["n2"])) == (then, replica, "nothing moves")
+    assert (cells[2], cells[5], text.describe_outcome(losses["n2"])) == (then, replica, "nothing moves")
     assert ("catch up" in losses["n1"].mends[0]) == (replica != "in step")
     assert replica or text.reasons(losses["n1"]) == [
         "db: no remaining instance has a positive promotion score (n2: DISCONNECT)"
@@ -215,7 +215,7 @@ def test_a_clone_goes_on_and_its_new_instance_is_told():
     loss = forecast_of(document_of(stage))[lost]
     assert (loss.level, loss.fates) == ("well", ())
     assert [(each.service, set(each.after)) for each in loss.going_on] == [("c", set(TRIO) - {lost})]
-    assert other in text.then(loss)
+    assert other in text.describe_outcome(loss)
 
 
 def test_what_waits_for_a_service_without_a_place_says_so():
@@ -256,7 +256,11 @@ def test_a_split_of_three(policy, stonith, second, level, then, reason):
     stage = staged(dummy("a"), rules=prefers("a", "n3"), options=option("no-quorum-policy", policy), stonith=stonith)
     links = hearing(("ucast eth0", ("n2",)), ("ucast6 eth0", ("n3",)), ("bcast eth1", second))
     loss = forecast_of(document_of(stage), messaging=links)["link eth0"]
-    assert (loss.level, text.then(loss)[: len(then)], reason in " ".join(loss.remarks)) == (level, then, True)
+    assert (loss.level, text.describe_outcome(loss)[: len(then)], reason in " ".join(loss.remarks)) == (
+        level,
+        then,
+        True,
+    )
     assert "is not heard on eth1" in loss.mends[0]
 
 
@@ -288,7 +292,7 @@ def test_a_split_of_two_without_fencing_needs_an_arbiter(arbiter, level):
 )
 def test_on_corosync_votes_are_counted_as_its_file_says(quorum, survived):
     nodes = "".join(f"node {{\nnodeid: {number}\n}}\n" for number in (1, 2))
-    votes = of_corosync(parse(f"quorum {{\n{quorum}\n}}\nnodelist {{\n{nodes}}}\n"), (("n1", 1), ("n2", 2)))
+    votes = corosync_votes(parse(f"quorum {{\n{quorum}\n}}\nnodelist {{\n{nodes}}}\n"), (("n1", 1), ("n2", 2)))
     document, links = document_of(staged(dummy("a"), nodes=TRIO[:2])), hearing(("ring0 10.0.0.1", ("n2",)))
     losses = forecast_of(document, votes=votes, messaging=links, arbiter="qnetd" * bool(votes.device))
     assert [name for name in TRIO[:2] if not losses[name].down] == survived
@@ -310,7 +314,7 @@ def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
 def test_whom_a_quorum_device_chooses_of_three_is_not_foretold():
     document, links = document_of(staged(dummy("a"))), hearing(("ring0 10.0.0.1", ("n2", "n3")))
     loss = forecast_of(document, messaging=links, arbiter="third", votes=Votes(two_node=False, device=2))["link ring0"]
-    assert (text.then(loss), loss.fenced) == ("not certain", ())
+    assert (text.describe_outcome(loss), loss.fenced) == ("not certain", ())
 
 
 @pytest.mark.parametrize(("answers", "level"), [(True, "well"), (False, "risk")])

@@ -8,7 +8,7 @@ from lab.simulator.stage import Stage
 from manage.drill import text
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
-from manage.drill.real.clients import questions
+from manage.drill.real.clients import plan_probes
 from manage.drill.real.readiness import readiness, unsupported
 from tests.simulation.test_bundle_primary import Site, bundle, location
 from tests.simulation.test_drill import NOW, document_of
@@ -45,15 +45,15 @@ def test_a_bundle_without_a_primitive_keeps_serving_and_is_asked_at_all_its_addr
     lost, stays = (site.where(f"shop-podman-{number}")[0] for number in (0, 1))
     (spare,) = set("abc") - {lost, stays}
     forecaster = Forecaster(document_of(site), Evidence(), NOW)
-    loss = forecaster.of_nodes(lost)
-    assert (loss.fates, text.then(loss)) == ((), f"shop to {spare} (still on {stays})")
-    asked = questions(document_of(site), forecaster.rehearsal.services, []).asked
+    loss = forecaster.predict_node_loss(lost)
+    assert (loss.fates, text.describe_outcome(loss)) == ((), f"shop to {spare} (still on {stays})")
+    asked = plan_probes(document_of(site), forecaster.rehearsal.services, []).asked
     assert [each.text for each in asked] == ["192.0.2.1 or 192.0.2.2 port 80"]
 
 
 def test_a_lost_guest_is_restarted_as_forecast():
     stage = running((GUEST,))
-    loss = Forecaster(document_of(stage), Evidence(deadtime_ms=1000), NOW).of_nodes(GUEST)
+    loss = Forecaster(document_of(stage), Evidence(deadtime_ms=1000), NOW).predict_node_loss(GUEST)
     stage.power_cut(GUEST)
     stage.run_until(lambda: stage.started("db") == 2, 200_000)
     stage.settle()
@@ -70,7 +70,7 @@ def test_the_forecast_counts_attempts_to_reach_a_remote_node_without_a_device(ho
     stage.run(10)
     stage.install(*MEMBERS)
     stage.run(5000)
-    (fate,) = Forecaster(document_of(stage), Evidence(deadtime_ms=1000), NOW).of_nodes(home, "r1").fates
+    (fate,) = Forecaster(document_of(stage), Evidence(deadtime_ms=1000), NOW).predict_node_loss(home, "r1").fates
     stage.power_cut("r1")
     stage.crash_and_view(home)
     assert fate.away_ms == pytest.approx(stage.run_until(lambda: stage.started("db") == 2, 60_000), rel=0.1)

@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from cib.requests import Request
-from crmd.asker import Asker
+from crmd.asker import Requester
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, Done, Failed
 from crmd.serving import audit
 from ipc.exit_codes import NO_PERMISSION
@@ -23,10 +23,10 @@ from lab.simulator.scenario import primitive
 from manage.history.events import is_event, tags_of
 from manage.history.log_entry import read_entry
 from manage.history.log_files import entries_between
-from manage.history.narration import tell
+from manage.history.narration import build_timeline
 from manage.history.source import LOG_NAMES, ZONE_FILE
 from manage.history.transitions import runs_in
-from manage.report.findings import Findings
+from manage.report.findings import LogAnalysis
 from manage.report.for_crmsh import adapt
 from manage.report.masking import Masking
 from tests.simulation.remote_stage import cluster, location
@@ -47,7 +47,9 @@ def log_lines(notes, node, reword=str):
 
 
 def timeline(notes, node, reword=str):
-    return tell(node, [read_entry(at, node, line) for at, line in enumerate(log_lines(notes, node, reword))], list)
+    return build_timeline(
+        node, [read_entry(at, node, line) for at, line in enumerate(log_lines(notes, node, reword))], list
+    )
 
 
 def scrambled(text):
@@ -62,12 +64,14 @@ def analysis(notes, node, directory, reword=str):
     log.write_text("".join(log_lines(notes, node, reword)))
     (directory / ZONE_FILE).write_text("UTC")
     entries = list(entries_between(log, node, 0, inf, UTC))
-    findings = Findings(UTC)
+    findings = LogAnalysis(UTC)
     findings.read(entries)
     adapt(directory, ())
     return {
-        "timeline": [one if one.kind == "transition" else replace(one, text="") for one in tell(node, entries, list)],
-        "transitions": {key: (run.result, run.orders.words()) for key, run in runs_in(entries).items()},
+        "timeline": [
+            one if one.kind == "transition" else replace(one, text="") for one in build_timeline(node, entries, list)
+        ],
+        "transitions": {key: (run.result, run.orders.summary()) for key, run in runs_in(entries).items()},
         "events": [entry.event for entry in entries if is_event(entry)],
         "tags": tags_of(entries),
         "findings": [line for line in findings.lines() if not line.startswith(" ")],
@@ -147,7 +151,7 @@ CREATE = ApplyCib(1, (Request("create", "resources", xml=b'<primitive id="web"/>
     ],
 )
 def test_a_request_is_described_from_its_fields(asked, reply, expected):
-    note = audit.ended(audit.deed(asked), reply, Asker("anna", 1000, "crm", 7), "a", lasting=True)
+    note = audit.ended(audit.summarise(asked), reply, Requester("anna", 1000, "crm", 7), "a", lasting=True)
     (change,) = timeline([(0, "a", note)], "a", scrambled)
     assert (change.text, change.user) == (expected, "anna")
 

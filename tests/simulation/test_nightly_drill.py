@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from crmd.incidents.last_drill import DrillAnswer
 from manage.drill.evidence import Evidence
-from manage.drill.worsening import Night, is_worse, kept_versions
+from manage.drill.worsening import NightlyDrill, archived_versions, is_worse
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 NOW = 1_700_000_000
@@ -34,11 +34,11 @@ def stored(directory, documents):
         (directory / ("cib.xml" if document is documents[-1] else f"cib-{number}.raw")).write_bytes(
             document.to_disk_bytes()
         )
-    return kept_versions(directory)
+    return archived_versions(directory)
 
 
 def night(document, before=None, kept=(), at=NOW):
-    return Night(document, Evidence(), at).compared(before, "n1", kept)
+    return NightlyDrill(document, Evidence(), at).compared(before, "n1", kept)
 
 
 @pytest.mark.parametrize("guilty", [1, 2, 4])

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.simulation
 
 
 def nobody_ever_leaves(kept: PrivateAttributes, members) -> None:
-    kept._lives |= {member.name: member.generation for member in members}  # noqa: SLF001
+    kept._generations |= {member.name: member.generation for member in members}  # noqa: SLF001
 
 
 def lose_a_node_and_a_controller() -> int:

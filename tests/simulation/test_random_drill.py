@@ -27,9 +27,9 @@ from manage.drill import random_drill, random_text
 from manage.drill.random_drill import Tally
 from manage.drill.random_messages import Event, Finding, Played, Request, Unplayable
 from manage.ground.failure import Failure
-from manage.wizards.definition import load, names, slots
+from manage.wizards.definition import all_parameters, load, names
 from manage.wizards.filling import fill
-from manage.wizards.placing import place
+from manage.wizards.placing import apply_wizard
 from tests import manual
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
@@ -62,7 +62,7 @@ def cib(text):
 def drilled(document, seeds=ALL_KINDS, first=0, until=lambda finding: False, **known):
     tally = Tally(first)
     for answer in itertools.islice(answers(Request(document, NOW, first, 1000, **known)), seeds + 1):
-        tally.take(answer)
+        tally.add(answer)
         if any(until(each.finding) for each in tally.found):
             break
     return tally
@@ -197,7 +197,7 @@ def test_its_words_are_completed(file, line, words):
 def test_a_simulator_that_fails_is_no_clean_result(monkeypatch):
     monkeypatch.setattr(random_drill, "PROGRAM", "lab.nothing")
     with pytest.raises(Failure, match=r"the simulator failed: .*lab\.nothing"):
-        list(random_drill.play(Request(b"x" * 1_000_000, NOW, 0)))
+        list(random_drill.run_simulator(Request(b"x" * 1_000_000, NOW, 0)))
 
 
 def test_like_findings_are_told_once_by_the_simplest_seed():
@@ -207,7 +207,7 @@ def test_like_findings_are_told_once_by_the_simplest_seed():
 
     tally = Tally(1)
     for each in (played(1, "db", 2), played(2, "web", 1), played(3, "db", 1)):
-        tally.take(each)
+        tally.add(each)
     assert list(random_text.report(tally))[:3] == [
         "1. web",
         "    the same happened to db",
@@ -310,7 +310,7 @@ def test_nothing_is_found_in_what_a_wizard_makes(name):
     services = [each.example for each in wizard.parameters if each.kind == "service"]
     has_device = name == "sbd" or name.endswith("-fencing")
     copy = working_copy(NODES + DEVICE * (not has_device) + "".join(WEB.replace("web", e) for e in ("any", *services)))
-    place(copy, fill(wizard, {slot.name: slot.parameter.example for slot in slots(wizard)}))
+    apply_wizard(copy, fill(wizard, {slot.name: slot.parameter.example for slot in all_parameters(wizard)}))
     tally = drilled(to_line(copy.cib).encode(), 10, first=4)
     assert (tally.found, tally.absent) == ([], {})
 

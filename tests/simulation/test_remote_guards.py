@@ -8,7 +8,7 @@ from crmd.dc.remote.joins import RemoteJoins
 from crmd.dc.remote.states import State
 from crmd.messages import ApplyCib, Fence
 from crmd.peer_messages import OfRemote, OrderDone, RemoteState, Results, Sought
-from crmd.recorded.connection_results import CONNECTION, News, Told
+from crmd.recorded.connection_results import CONNECTION, ConnectionEnd, ConnectionOutcome
 from lab.simulator.scenario import primitive
 from lrmd.messages import OcfExit, Operation
 from tests.simulation.remote_stage import assert_undisturbed, cluster, constrain, location, remote_nodes
@@ -156,7 +156,7 @@ def test_a_joined_node_is_not_fenced_for_a_failed_start_on_another_member():
     start = Operation("r1", CONNECTION, "start", 0, 1000, {}, transition_key="1:1:0:other-partition")
 
     histories = stage.controller("c")._member.connections.histories  # noqa: SLF001
-    histories.ended(start, OcfExit.GENERIC, stage.now, Told(News.UNREACHED))
+    histories.ended(start, OcfExit.GENERIC, stage.now, ConnectionOutcome(ConnectionEnd.UNREACHED))
     stage.run(5000)
 
     assert stage.told("result.unexpected")

@@ -259,7 +259,7 @@ def test_the_last_of_many_connections_that_a_busy_member_makes_are_not_given_up(
         member.later(free_at[member] - now, lambda: shaken_hands(link))
 
     monkeypatch.setattr(SimulatedLink, "_shaken_hands", in_turn)
-    monkeypatch.setattr(Pings, "asked", lambda _self, question, _now: pings.append(question))
+    monkeypatch.setattr(Pings, "start", lambda _self, question, _now: pings.append(question))
     loss = lose_a_member(cluster, dc=False)
 
     assert loss.to_owned_ms > DEADTIME_MS

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from crmd.serving.listener import program_at
-from host.commands import CARRIED_OUT, COMMANDS
+from host.commands import COMMANDS, WARM_TOOLS
 from ipc.version import RELEASE, VERSION
 
 ROOT = Path(__file__).parents[2]
@@ -83,7 +83,7 @@ def test_a_wheel_with_programs_is_for_machines_like_this_one(sources: Path, tmp_
     assert made.name.endswith(f"-py3-none-linux_{os.uname().machine}.whl")
     found = commands(made)
     assert found.keys() == {"pacekeeper", *COMMANDS}
-    assert {name for name, content in found.items() if content.startswith(b"\x7fELF")} == CARRIED_OUT.keys()
+    assert {name for name, content in found.items() if content.startswith(b"\x7fELF")} == WARM_TOOLS.keys()
     assert str(sources).encode() not in b"".join(found.values()), "it is installed elsewhere"
 
 

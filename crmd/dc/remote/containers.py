@@ -16,7 +16,7 @@ from lrmd.messages import Finished, Operation, ResourceState, ResourceTable, inn
 
 
 @dataclass(slots=True)
-class NodesPart:
+class NodeReport:
     """The part of an executor's report that concerns one node: the host itself or one of its bundle nodes."""
 
     container: str = ""
@@ -44,15 +44,15 @@ def for_host(message: ToMachine, node: str, container: str) -> ToMachine:
 
 def by_node(
     host: str, table: ResourceTable | None, results: Iterable[Finished], in_flight: Iterable[Operation] = ()
-) -> dict[str, NodesPart]:
+) -> dict[str, NodeReport]:
     """Split an executor's report by node, with the host first and then its bundle nodes."""
-    parts = {host: NodesPart()}
+    parts = {host: NodeReport()}
 
-    def part_of(resource: str, container: str) -> NodesPart:
+    def part_of(resource: str, container: str) -> NodeReport:
         node = inner_name(resource)[1]
         if not node:
             return parts[host]
-        part = parts.setdefault(node, NodesPart())
+        part = parts.setdefault(node, NodeReport())
         part.container = part.container or container
         return part
 

@@ -100,41 +100,44 @@ class RemoteJoins:
                     self._execution.abort(f"the connection to {node} was lost", now)
             case TryToReach():
                 for each in capable_members(self._join):
-                    self._outbox.say(each, message)
+                    self._outbox.send(each, message)
             case Results(results) if is_owner:
-                self._execution.came(node, results, now)
+                self._execution.receive_results(node, results, now)
             case OrderDone() if is_owner:
                 return message
             case Stopping() if is_owner:
-                self._outbox.write(Upkeep("a remote node's shutdown request"), self._cib.ask_to_leave(node))
+                self._outbox.write(Upkeep("a remote node's shutdown request"), self._cib.request_shutdown(node))
                 self._execution.abort(f"{node} is shutting down", now)
             case Leased() if is_owner and (requests := remote_states.leased(self._cib, node)):
                 self._outbox.write(Upkeep("a remote node's lease"), requests)
             case Rival(other) if is_owner and self._join.find(other) is None and self._rivals.get(node) != other:
                 self._rivals[node] = other
                 self._outbox.note("warning", "remote.rival", _rival_warning(node, other), node=node, rival=other)
-                self._execution.look_again(now)
+                self._execution.request_scheduler_run(now)
         return None
 
     def _accept(self, member: str, node: str, state: RemoteState, now: Milliseconds) -> None:
         """Make the member the node's owner, and record the state that the node reported."""
         before = remote_states.state_of(self._cib, node)
         had_orders = bool(self._execution.resources_in_flight(node))
-        self._execution.node_away(node, now)
+        self._execution.node_unavailable(node, now)
         unprobed = frozenset(each.resource for each in state.table.resources if each.unknown)
         self._routes.apply(node, Joined(member, (state.life, state.number), unprobed))
         if (before.life, bool(before.in_ccm)) != (state.life, True):
             self._outbox.note("notice", "remote.joined", f"{node} has joined through {member}", node=node)
         parts = containers.by_node(node, state.table, state.unrecorded, state.in_flight)
         # The node may be compromised, so it is trusted only about the bundles that the cluster has placed on it.
-        foreign = [parts.pop(name) for name in sorted(parts.keys() - {node, *self._routes.inside(node)})]
+        foreign = [parts.pop(name) for name in sorted(parts.keys() - {node, *self._routes.bundle_nodes_on(node)})]
         if keys := tuple(result_key(result) for part in foreign for result in part.results):
-            self._routes.say(node, Recorded(keys))
+            self._routes.send(node, Recorded(keys))
         own = parts[node].table(state.table)
         assert own is not None
         is_active = bool(state.table.active_order)
         marks = remote_states.joined(self._cib, node, state.life, stopping=state.stopping, runs_resources=is_active)
-        histories = [*remote_states.history(self._cib, node, own), *self._execution.inside(node, state.table, parts)]
+        histories = [
+            *remote_states.history(self._cib, node, own),
+            *self._execution.bundle_node_updates(node, state.table, parts),
+        ]
         # A member that still has the node recorded as down would, as the next DC, start its resources elsewhere.
         # After JoinRecorded, the next transition waits until every member has the write. A guest ends with its host.
         configured = self._cib.remote_nodes().get(node)
@@ -146,7 +149,7 @@ class RemoteJoins:
         if returns or histories or had_orders or state.in_flight or state.stopping or (marks and before.in_ccm):
             self._execution.abort(f"{node} has joined", now)
         elif marks:
-            self._execution.look_again(now)
+            self._execution.request_scheduler_run(now)
 
 
 def _rival_warning(node: str, other: str) -> str:

@@ -31,21 +31,21 @@ from crmd.dc.remote.states import (
     restriction,
     waits_for_lease,
 )
-from crmd.dc.resets import Resets
+from crmd.dc.resets import ClusterFencingStatus
 from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.connection_results import CONNECTION
 from crmd.recorded.remote_states import state_of
 from crmd.recorded.result_places import may_run
 from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import ClusterSettings, Quorum
 from ipc.notice import OTHER, Notices, Topic, state_topic
 from ipc.units import Milliseconds
 from lrmd.messages import OcfExit
 from pengine.graph import Graph
 
-REMOTE_TIMER = Timer(Whose.DC, "remote")
+REMOTE_TIMER = Timer(TimerOwner.DC, "remote")
 
 
 class _Observation(NamedTuple):
@@ -69,7 +69,7 @@ class RemoteNodes:
         cib: CibView,
         join: Join,
         execution: Execution,
-        resets: Resets,
+        resets: ClusterFencingStatus,
         settings: ClusterSettings,
     ) -> None:
         self._outbox = outbox
@@ -106,7 +106,7 @@ class RemoteNodes:
             unused = (each.name for each in states if not each.in_ccm and each.absent != why)
             return [request for node in unused for request in remote_states.unused(node, why)]
         waiting = (each.name for each in self._reachability.absent() if each.absent in NOT_YET_USED)
-        return [request for node in waiting for request in remote_states.back(self._cib, node)]
+        return [request for node in waiting for request in remote_states.clear_absence(self._cib, node)]
 
     def admit(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
         """Return the part of a graph that may run now, and start the writes and deadlines that release the rest."""
@@ -143,7 +143,7 @@ class RemoteNodes:
             members = self._failed_on_others(node)
             requests = [request for member in members for request in self._cib.delete_resource_history(member, node)]
             self._outbox.write(Upkeep("outdated failures of a connection"), requests)
-            self._execution.look_again(now)
+            self._execution.request_scheduler_run(now)
         elif state is State.LAST_ATTEMPT and facts.session.link is not Link.RETRYING:
             self._routes.apply(node, RetryStarted(now + silence_ms(deadtime_ms)))
             self._reachability.ping_by(node, now)
@@ -177,7 +177,7 @@ class RemoteNodes:
         if not self._watched:
             self._execution.abort(f"the state of {changed[0]} changed", now)
         elif changed:
-            self._execution.look_again(now)  # an abort would interrupt the connections to the other nodes
+            self._execution.request_scheduler_run(now)  # an abort would interrupt the connections to the other nodes
 
     # queries
 
@@ -291,7 +291,7 @@ class RemoteNodes:
                 self._lease_expired(node, now)
         if _is_due(self._takeover_deadline, now):
             self._takeover_deadline = None
-            self._execution.look_again(now)
+            self._execution.request_scheduler_run(now)
         self._reachability.send_due(now)
         self._set_timer(now)
 

@@ -85,7 +85,7 @@ class Reachability:
             if node in remotes and members:
                 self._sent += 1
                 for member in excluded.get(node) or (members[self._sent % len(members)],):
-                    self._outbox.say(member, TryToReach(node, remotes[node].address, self._me, 0))
+                    self._outbox.send(member, TryToReach(node, remotes[node].address, self._me, 0))
 
     def reached(self, member: str, node: str, now: Milliseconds) -> None:
         """Allow the connection again after a successful ping."""
@@ -93,5 +93,5 @@ class Reachability:
             self._outbox.write(Upkeep("a connection's fail count"), self._cib.clear_failures(member, node))
             self._execution.abort(f"{member} can reach {node} again", now)
         if state_of(self._cib, node).absent not in ("", *NOT_YET_USED):
-            self._outbox.write(Upkeep("a remote node's return"), remote_states.back(self._cib, node))
+            self._outbox.write(Upkeep("a remote node's return"), remote_states.clear_absence(self._cib, node))
             self._execution.abort(f"{node} is reachable again", now)

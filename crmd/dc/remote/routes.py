@@ -18,7 +18,14 @@ from crmd.dc.remote.session import Closed, Event, NoAnswer, Refused, Session
 from crmd.peer_messages import ToMachine, ToRemote, WasFenced
 from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.connection_results import CONNECTION, CONNECTS, News, Told, is_of_bundle, told_by
+from crmd.recorded.connection_results import (
+    CONNECTION,
+    CONNECTS,
+    ConnectionEnd,
+    ConnectionOutcome,
+    connection_outcome,
+    is_of_bundle,
+)
 from crmd.recorded.remote_states import Container, state_of
 from crmd.recorded.result_places import may_run
 from lrmd.messages import Finished, OcfExit, Operation, ResourceTable
@@ -69,7 +76,7 @@ class Routes:
         state = state_of(self._cib, node)
         return Container(state.host, state.container) if state.host else None
 
-    def inside(self, host: str) -> list[str]:
+    def bundle_nodes_on(self, host: str) -> list[str]:
         """Return the bundle nodes on a host."""
         return [name for name, found in self.hosts().items() if found == host]
 
@@ -98,7 +105,7 @@ class Routes:
 
     # action requests
 
-    def takes_orders(self, node: str) -> bool:
+    def accepts_requests(self, node: str) -> bool:
         """Return whether the node's executor has reported its state and is reachable."""
         if self._join.find(node) is not None:
             return self._join.joined(node)
@@ -109,15 +116,15 @@ class Routes:
         """Return whether a member has joined, or a remote node has an owner that has joined."""
         return self._join.joined(self.session(node).owner or node)
 
-    def say(self, node: str, message: ToMachine) -> None:
+    def send(self, node: str, message: ToMachine) -> None:
         """Send a message to a node's executor. A message to a remote node without an owner is dropped."""
         if self._join.find(node) is None and (container := self.container(node)) is not None:
             node, message = container.host, containers.for_host(message, node, container.resource)
         session = self.session(node)
         if session.owner is not None and session.join_id is not None:
-            self._outbox.say(session.owner, ToRemote(node, session.join_id, message))
+            self._outbox.send(session.owner, ToRemote(node, session.join_id, message))
         elif self._join.find(node) is not None and not isinstance(message, WasFenced):
-            self._outbox.say(node, message)
+            self._outbox.send(node, message)
 
     # results
 
@@ -129,10 +136,10 @@ class Routes:
         if self.container(node) is not None:
             self._containers[node] = None
         elif node in self.sessions:
-            self.say(node, WasFenced())
+            self.send(node, WasFenced())
             self.apply(node, Closed())
         # Bundle connections have no link of their own, so they do not fail with their host.
-        inside = [request for each in self.inside(node) for request in self.mark_down(each, fenced=fenced)]
+        inside = [request for each in self.bundle_nodes_on(node) for request in self.mark_down(each, fenced=fenced)]
         return [*remote_states.empty(self._cib, node, fenced=fenced), *inside]
 
     def disconnected_by(self, member: str, results: Iterable[Finished]) -> Iterator[str]:
@@ -140,8 +147,8 @@ class Routes:
         for result in results:
             node = result.operation.resource
             if result.operation.agent == CONNECTION and self.session(node).owner == member:
-                told = told_by(result)
-                if told is not None and told.news is not News.RELEASED:
+                told = connection_outcome(result)
+                if told is not None and told.news is not ConnectionEnd.RELEASED:
                     yield node
 
     def after_result(self, member: str, result: Finished) -> list[Request]:
@@ -149,7 +156,7 @@ class Routes:
         operation = result.operation
         if operation.agent != CONNECTION:
             return self._ended_with(Container(member, operation.resource)) if _has_stopped_a_part(result) else []
-        node, told = operation.resource, told_by(result)
+        node, told = operation.resource, connection_outcome(result)
         if is_of_bundle(operation):
             is_found = operation.action == "monitor" and not operation.interval_ms and self.container(node) is None
             if (operation.action in CONNECTS or is_found) and result.succeeded:
@@ -157,25 +164,25 @@ class Routes:
                 # Call ids from the previous host would look newer than those from the new host.
                 ended = self.mark_down(node, fenced=False) if self.container(node) not in (None, container) else []
                 return [*ended, *self.found_in(node, container)]
-            is_released = told is not None and told.news is News.RELEASED
+            is_released = told is not None and told.news is ConnectionEnd.RELEASED
             return self.mark_down(node, fenced=False) if is_released and not self._may_still_run(node) else []
         return [] if told is None else self._connection_ended(member, node, told, result.exit_reason)
 
-    def _connection_ended(self, member: str, node: str, told: Told, reason: str) -> list[Request]:
+    def _connection_ended(self, member: str, node: str, told: ConnectionOutcome, reason: str) -> list[Request]:
         self.cancel_join(node, member)
         has_other_owner = self.session(node).owner not in (None, member)
         match told.news:
-            case News.ELSEWHERE:
+            case ConnectionEnd.ELSEWHERE:
                 return self._restrict_to(member, node, told.reached_by)
-            case News.RELEASED if not has_other_owner:
+            case ConnectionEnd.RELEASED if not has_other_owner:
                 self.apply(node, Closed())
                 return remote_states.released(self._cib, node)
-            case News.STRANGER if not has_other_owner:
+            case ConnectionEnd.STRANGER if not has_other_owner:
                 self.apply(node, Closed())
                 return remote_states.absent(node, reason)
-            case News.OWNED:
+            case ConnectionEnd.OWNED:
                 self.apply(node, Refused(reason))
-            case News.UNREACHED:
+            case ConnectionEnd.UNREACHED:
                 self.apply(node, NoAnswer())
         return []
 
@@ -188,7 +195,7 @@ class Routes:
         return not history or may_run(history)
 
     def _ended_with(self, container: Container) -> list[Request]:
-        nodes = (node for node in self.inside(container.host) if self.container(node) == container)
+        nodes = (node for node in self.bundle_nodes_on(container.host) if self.container(node) == container)
         return [request for node in nodes for request in self.mark_down(node, fenced=False)]
 
     def _restrict_to(self, member: str, node: str, reached_by: tuple[str, ...]) -> list[Request]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from crmd.events import CibPatched, CibReplaced, Effect, Event, ToPolicyEngine
-from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
+from crmd.incidents.chronicle import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.files import NodeIncidents
 from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
 from crmd.incidents.records import Incident, merged
@@ -47,7 +47,7 @@ class _Observer:
         self._recorder = IncidentRecorder(self._node, process.machine.cluster.scenario.deadtime_ms)
         data, alive_at = log.unfinished.get(self._node, (b"", 0))
         kept = msgspec.json.decode(data, type=UnfinishedIncidents) if data else UnfinishedIncidents(self._wall_ms)
-        self._chronicle = Chronicle(self._node, kept, alive_at)
+        self._chronicle = IncidentBuilder(self._node, kept, alive_at)
         self._worker = Worker(as_run=True)
         self._is_loaded = self._is_due = False
 
@@ -57,7 +57,7 @@ class _Observer:
 
     def saw(self, event: Event, effects: Sequence[Effect]) -> None:
         process = self._process
-        is_due = self._recorder.saw(event, effects, process.core.document, self._wall_ms, process.world.now)
+        is_due = self._recorder.observe(event, effects, process.core.document, self._wall_ms, process.world.now)
         if is_due and not self._is_due:
             self._is_due = True
             process.later(PAUSE_MS, self._look)
@@ -83,10 +83,10 @@ class _Observer:
 
     def _look(self) -> None:
         self._is_due = False
-        if (look := self._recorder.look(self._wall_ms)) is None:
+        if (look := self._recorder.state_query(self._wall_ms)) is None:
             return
         ended = self._log.ended[self._node]
-        ended += self._recorder.looked(self._chronicle, self._ask(look)) or ()
+        ended += self._recorder.apply_states(self._chronicle, self._ask(look)) or ()
         while (trace := self._recorder.trace(self._chronicle)) is not None:
             if causes := self._ask(trace).causes:
                 ended += self._chronicle.traced(causes)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from lab.simulator.incidents.services import is_needed, service_of, with_dependents
 from lab.simulator.scenario import GUEST, LAUNCHER
-from manage.history.incidents import story
+from manage.history.incidents import describe_incident
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -73,11 +73,11 @@ class Tally:
         self.counts["incidents"] += len(incidents)
         for incident in incidents:
             if incident.code in ("unknown", "pending") or _lacks_only_the_author(episode, incident):
-                remark("unknown cause", story(incident, now))
+                remark("unknown cause", describe_incident(incident, now))
             elif action := next((each for each in episode.actions if _explains(episode, each, incident)), None):
                 self.explained[action.kind] += 1
             else:
-                remark("false cause", story(incident, now))
+                remark("false cause", describe_incident(incident, now))
         reported = {outage.service for each in incidents for outage in each.outages}
         for name in sorted(reported ^ episode.interrupted):
             remark("false outage" if name in reported else "missed outage", name)

@@ -42,11 +42,11 @@ class BesideWatch(Watch):
 
     def began(self, node: str, operation: Operation, running: Iterable[tuple[str, Operation]]) -> None:
         """Check that no related resource has an operation from another transition in flight."""
-        component = self._components.of(inner_name(operation.resource)[0])
+        component = self._components.containing(inner_name(operation.resource)[0])
         if component is None or not self._counts(operation):
             return
         for where, other in running:
-            if not self._counts(other) or self._components.of(inner_name(other.resource)[0]) is not component:
+            if not self._counts(other) or self._components.containing(inner_name(other.resource)[0]) is not component:
                 continue
             # Without fencing, a partition that has lost this node continues despite the node's queued operations.
             if not self.scenario.fencing and self._overtook(other, operation, node):

@@ -21,11 +21,11 @@ from cib.values.scalars import INFINITY, leading_integer, score_or
 from crmd.incidents.records import Outage
 from pengine.explain.service_values import Service
 from pengine.explain.services import ADDRESSES
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
-QUESTIONS_MAX = 64
+PROBES_MAX = 64
 """The maximum number of TCP probes, not counting the user's commands. Each probe uses a thread."""
 EVERY_S = 0.25
 CONNECT_S, COMMAND_S = 1.0, 5.0
@@ -47,7 +47,7 @@ _PORT_MAX = 65535
 _REPLICAS_MAX = 8
 
 
-class Question(Struct, frozen=True):
+class ClientProbe(Struct, frozen=True):
     """A check of a service: either a TCP connection that must be accepted, or a command that must exit with
     status 0.
     """
@@ -67,17 +67,17 @@ class Question(Struct, frozen=True):
         return self.command or f"{' or '.join((self.address, *self.alternatives))} port {self.port}"
 
 
-class Questions(Struct, frozen=True):
+class ProbePlan(Struct, frozen=True):
     """The client probes of a drill, and the services that cannot be probed."""
 
-    asked: tuple[Question, ...]
+    asked: tuple[ClientProbe, ...]
     unasked: dict[str, str]
     """For each service that is not probed, the reason."""
 
 
-def questions(
+def plan_probes(
     document: Document, services: Sequence[Service], commands: Sequence[str], first: Collection[str] = ()
-) -> Questions:
+) -> ProbePlan:
     """Derive the client probes from the configuration and the user's commands, without any I/O.
 
     Each command has the form `COMMAND` or `SERVICE=COMMAND`. The services in `first` have priority if there are too
@@ -85,7 +85,7 @@ def questions(
     """
     names = {each.name for each in services}
     given = [
-        Question(name, command=rest) if name in names and rest else Question("", command=line)
+        ClientProbe(name, command=rest) if name in names and rest else ClientProbe("", command=line)
         for line in commands
         for name, _, rest in [line.partition("=")]
     ]
@@ -94,11 +94,11 @@ def questions(
     addresses = {name: list(_addresses(found)) for name, found in parts.items()}
     bundles = _bundles(document)
     lent = set()
-    for address, server in _ties(document, services):
+    for address, server in _colocated_pairs(document, services):
         if addresses[address] and not any(_addresses(parts[server])):
             addresses[server] += addresses[address]
             lent.add(address)
-    found: list[Question] = []
+    found: list[ClientProbe] = []
     unasked = {}
     for name in sorted(parts, key=lambda name: name not in first):
         if any(each.service == name for each in given):
@@ -108,20 +108,22 @@ def questions(
         if mapped and not any(map(_blocks, parts[name])):
             ports = dict.fromkeys(mapped, False)
         targets = [*([each] for each in addresses[name]), *([replicas] if replicas else [])]
-        own = [Question(name, at, port, "", guess, (*more,)) for at, *more in targets for port, guess in ports.items()]
-        if own and len(found) + len(own) <= QUESTIONS_MAX:
+        own = [
+            ClientProbe(name, at, port, "", guess, (*more,)) for at, *more in targets for port, guess in ports.items()
+        ]
+        if own and len(found) + len(own) <= PROBES_MAX:
             found += dict.fromkeys(own)
         else:
             unasked[name] = _why_not(
                 parts[name], addresses[name] + replicas, is_too_many=bool(own), is_lent=name in lent
             )
-    return Questions((*given, *found), unasked)
+    return ProbePlan((*given, *found), unasked)
 
 
 def _bundles(document: Document) -> dict[str, tuple[list[str], list[int]]]:
     """Return the replica addresses and the mapped ports of each bundle. Of a port range, the first port is used."""
     found = {}
-    for each in read_cluster(unpack(document, zone_here()), 0).resources if has_bundles(document) else ():
+    for each in read_cluster(unpack(document, process_zone()), 0).resources if has_bundles(document) else ():
         if (bundle := each.definition.bundle) is not None:
             addresses = [replica.address for replica in each.replicas[:_REPLICAS_MAX] if replica.address]
             ports = (leading_integer(mapping.source) or 0 for mapping in bundle.ports)
@@ -151,7 +153,7 @@ def _blocks(primitive: ConfiguredResource) -> bool:
     return primitive.type.lower().startswith(_BLOCKING)
 
 
-def _ties(document: Document, services: Sequence[Service]) -> Iterator[tuple[str, str]]:
+def _colocated_pairs(document: Document, services: Sequence[Service]) -> Iterator[tuple[str, str]]:
     """Yield the pairs of services with a mandatory colocation, such as a virtual IP and a primary database."""
     owner = {name: each.name for each in services for name in (*each.resources, *(part.name for part in each.parts))}
     section = document.section("constraints")
@@ -163,7 +165,7 @@ def _ties(document: Document, services: Sequence[Service]) -> Iterator[tuple[str
 
 def _why_not(parts: list[ConfiguredResource], addresses: list[str], *, is_too_many: bool, is_lent: bool) -> str:
     if is_too_many:
-        return f"at most {QUESTIONS_MAX} ports can be checked"
+        return f"at most {PROBES_MAX} ports can be checked"
     if any(map(_blocks, parts)):
         return "the database would block a host that connects without logging in"
     if not addresses:
@@ -171,7 +173,7 @@ def _why_not(parts: list[ConfiguredResource], addresses: list[str], *, is_too_ma
     return "it has no port of its own" if is_lent else "no port was found in its parameters"
 
 
-def ask(question: Question) -> str:
+def run_probe(question: ClientProbe) -> str:
     """Run a probe once. Return an error message, or an empty string on success."""
     if not question.command:
         return _connect_to_any(question) if question.alternatives else _connect(question.address, question.port)
@@ -198,7 +200,7 @@ def _connect(address: str, port: int) -> str:
     return ""
 
 
-def _connect_to_any(question: Question) -> str:
+def _connect_to_any(question: ClientProbe) -> str:
     """Try all addresses at once, so that the timeout of a moving replica is not measured as downtime."""
     pool = ThreadPoolExecutor(_REPLICAS_MAX)
     attempts = [pool.submit(_connect, each, question.port) for each in (question.address, *question.alternatives)]
@@ -206,10 +208,10 @@ def _connect_to_any(question: Question) -> str:
     return "" if any(not each.result() for each in as_completed(attempts)) else attempts[0].result()
 
 
-def tried(wanted: Questions) -> tuple[Questions, list[str]]:
+def verify_probes(wanted: ProbePlan) -> tuple[ProbePlan, list[str]]:
     """Run every probe before the drill. Return the probes that work, and a message for each failing command."""
-    with ThreadPoolExecutor(QUESTIONS_MAX) as pool:
-        whys = dict(zip(wanted.asked, pool.map(ask, wanted.asked), strict=True))
+    with ThreadPoolExecutor(PROBES_MAX) as pool:
+        whys = dict(zip(wanted.asked, pool.map(run_probe, wanted.asked), strict=True))
     good = tuple(each for each, why in whys.items() if not why)
     answering = {each.service for each in good}
     unasked, wrong = dict(wanted.unasked), []
@@ -219,13 +221,13 @@ def tried(wanted: Questions) -> tuple[Questions, list[str]]:
         elif why and not (each.is_guessed and each.service in answering):
             before = f"{unasked[each.service]}; " if each.service in unasked else ""
             unasked[each.service] = f"{before}{each.text} did not answer before the drill ({why})"
-    return Questions(good, unasked), wrong
+    return ProbePlan(good, unasked), wrong
 
 
-class Answers(Struct):
+class ProbeResults(Struct):
     """The accumulated results of one client probe. Times are in milliseconds since the epoch."""
 
-    question: Question
+    question: ClientProbe
     well_at: int
     times: int = 0
     gaps: list[Outage] = []
@@ -240,7 +242,7 @@ class Answers(Struct):
         """Whether the most recent attempt failed."""
         return bool(self.gaps) and not self.gaps[-1].back_at
 
-    def take(self, began: int, ended: int, *, is_good: bool) -> None:
+    def record(self, began: int, ended: int, *, is_good: bool) -> None:
         """Record the result of one attempt."""
         self.times += 1
         if is_good:
@@ -255,31 +257,33 @@ class Answers(Struct):
             self.gaps.append(Outage(self.question.service, self.well_at, ended, began))
 
 
-class Clients:
+class ProbeRunner:
     """Runs all client probes repeatedly in background threads until it is closed."""
 
-    def __init__(self, asked: Sequence[Question], clock: Callable[[], int]) -> None:
+    def __init__(self, asked: Sequence[ClientProbe], clock: Callable[[], int]) -> None:
         self._clock = clock
         self._over = threading.Event()
-        self._answers = [Answers(each, clock()) for each in asked]
-        self._threads = [threading.Thread(target=self._go_on, args=(each,), daemon=True) for each in self._answers]
+        self._answers = [ProbeResults(each, clock()) for each in asked]
+        self._threads = [
+            threading.Thread(target=self._probe_until_closed, args=(each,), daemon=True) for each in self._answers
+        ]
         for each in self._threads:
             each.start()
 
-    def silent(self) -> tuple[str, ...]:
+    def failing(self) -> tuple[str, ...]:
         """Return the descriptions of the probes that are currently failing."""
         return tuple(each.question.text for each in self._answers if each.is_silent)
 
-    def close(self) -> list[Answers]:
+    def close(self) -> list[ProbeResults]:
         """Stop the probes and return their results."""
         self._over.set()
         for each in self._threads:
             each.join(COMMAND_S + 1)
         return [replace(each) for each in self._answers]
 
-    def _go_on(self, answers: Answers) -> None:
+    def _probe_until_closed(self, answers: ProbeResults) -> None:
         while not self._over.is_set():
             began = self._clock()
-            is_good = not ask(answers.question)
-            answers.take(began, self._clock(), is_good=is_good)
+            is_good = not run_probe(answers.question)
+            answers.record(began, self._clock(), is_good=is_good)
             self._over.wait(EVERY_S)

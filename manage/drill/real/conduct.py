@@ -1,4 +1,4 @@
-"""Prepares and runs a live drill. It polls the cluster and performs the actions that `Course` returns."""
+"""Prepares and runs a live drill. It polls the cluster and performs the actions that `DrillStateMachine` returns."""
 
 from __future__ import annotations
 
@@ -24,26 +24,26 @@ from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.version import NAME, VERSION
-from manage.actions.asking_devices import FencingTest, ask_all_devices
+from manage.actions.asking_devices import FencingTest, check_all_devices
 from manage.backend import Backend, LiveBackend
 from manage.drill.evidence import Evidence, gather, with_readings
 from manage.drill.real import machine
-from manage.drill.real.clients import Clients, questions, tried
-from manage.drill.real.course import Act, Course, Sight
-from manage.drill.real.readiness import is_recent, readiness, refuse_second, unsupported
+from manage.drill.real.clients import ProbeRunner, plan_probes, verify_probes
+from manage.drill.real.course import Act, DrillStateMachine, Observation
+from manage.drill.real.readiness import is_recent, readiness, reject_concurrent_drill, unsupported
 from manage.drill.real.replication_watch import ReplicationWatch
 from manage.drill.real.report import Plan, Report, lines, report
 from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
-from manage.history.incidents import account_in
+from manage.ground.whole_files import write_atomically
+from manage.history.incidents import decode_incidents
 from manage.replication.readings import check_replication
 from manage.status.live_parts import fencing_views
 from manage.status.model import ClusterStatus
-from manage.status.served import read_served
-from pengine.explain.service_values import failure_words
+from manage.status.served import read_status_with_services
+from pengine.explain.service_values import failure_description
 
 DIRECTORY = "drills"
-LOOK_S, RESTS = 0.25, 3
+POLL_S, POLL_BACKOFF_FACTOR = 0.25, 3
 """The minimum polling interval, and the multiple of the last poll's CPU time to wait if that is longer."""
 REPLICATION_S = 1.0
 """The pause after a poll that checked replication."""
@@ -64,13 +64,13 @@ def prepare(
     """
     try:
         client = backend.client()
-        refuse_second(backend.parsed())
+        reject_concurrent_drill(backend.parsed())
         if reason := unsupported(backend.parsed(), kind, node, client.state().node):
             raise Failure(exit_codes.ERROR, "cannot start the drill:", (f"  {reason}",))
         evidence = gather(backend, replication=False)
         test = _test_of_devices(backend, evidence, tell)
         is_reached = node in client.state().members
-        way = machine.way_back(kind if is_reached else "move", node)
+        way = machine.plan_rejoin(kind if is_reached else "move", node)
         with suppress(ClientError):
             client.wait_idle(IDLE_MS)
         state, document = client.state(), backend.parsed()
@@ -79,7 +79,9 @@ def prepare(
         ready = readiness(document, state, with_readings(evidence, document), test, mark)
     except (ClientError, CibError) as error:
         raise Failure(error.rc, error.text, error.details) from error
-    asked, failing = tried(questions(document, ready.services, commands, {each.service for each in ready.loss.fates}))
+    asked, failing = verify_probes(
+        plan_probes(document, ready.services, commands, {each.service for each in ready.loss.fates})
+    )
     objections = (*ready.objections, *([way.objection] if way.objection else []), *failing)
     name = cluster_options(document).values.get("cluster-name", "")
     return Plan(replace(mark, by_ssh=way.by_ssh), name, str(document.version), ready, way, asked, objections)
@@ -91,18 +93,18 @@ def _test_of_devices(backend: Backend, evidence: Evidence, tell: Callable[[str],
     if not devices or not cluster_options(document).stonith_enabled:
         return None
     is_known = is_recent(evidence.checks, backend.client().state().members, devices, int(time.time()))
-    if is_known and (last := ask_all_devices(backend, last=True)).is_good:
+    if is_known and (last := check_all_devices(backend, last=True)).is_good:
         return last
-    return ask_all_devices(backend, lambda member: tell(f"testing the fencing devices from {member}"))
+    return check_all_devices(backend, lambda member: tell(f"testing the fencing devices from {member}"))
 
 
-def keep(told: Report) -> Path:
+def save_report(told: Report) -> Path:
     """Save the report in the node's state directory and return its path. Raises Failure and OSError."""
     directory = NodeDirectories.from_environment().state / DIRECTORY
     make_directory(directory, 0o750)
     began = time.strftime("%Y-%m-%dT%H%M%S", time.localtime(told.began // 1000))
     path = directory / f"{began}-{told.kind}-{told.node.replace('/', '_')}.txt"
-    write_whole(path, "".join(f"{line}\n" for line in lines(told)).encode(errors="replace"), 0o600)
+    write_atomically(path, "".join(f"{line}\n" for line in lines(told)).encode(errors="replace"), 0o600)
     return path
 
 
@@ -117,8 +119,8 @@ class Drill:
         self._refusal: str | None = None
         self._starting: threading.Thread | None = None
         self._why_broken_off = ""
-        self._before = read_served(self._backend.parsed())
-        self._foretold_ms = max((each.away_ms for each in plan.readiness.loss.fates), default=0)
+        self._before = read_status_with_services(self._backend.parsed())
+        self._predicted_ms = max((each.away_ms for each in plan.readiness.loss.fates), default=0)
         self._replication = ReplicationWatch(plan.readiness.replicas)
         self._since = self._now()
         # A clock that was ahead leaves records that are dated in the future, so time cannot identify new records.
@@ -128,7 +130,7 @@ class Drill:
         except ClientError as error:
             raise Failure(error.rc, error.text, error.details) from error
 
-    def break_off(self, why: str) -> None:
+    def abort(self, why: str) -> None:
         """Request that the drill be aborted and rolled back. This is safe to call from a signal handler."""
         self._why_broken_off = why
 
@@ -136,11 +138,11 @@ class Drill:
         """Run the drill and return its report. Raises Failure only if nothing has been changed."""
         self._backend.apply(drill_mark.write(self._backend.parsed(), self._mark))
         began = self._now()
-        course = Course(self._mark, self._foretold_ms, began)
+        course = DrillStateMachine(self._mark, self._predicted_ms, began)
         course.steps.append(Step(began, "saved the rollback information in the CIB"))
-        alive = threading.Thread(target=self._say_alive, daemon=True)
+        alive = threading.Thread(target=self._send_keepalives, daemon=True)
         alive.start()
-        clients = Clients(self._plan.questions.asked, self._now)
+        clients = ProbeRunner(self._plan.questions.asked, self._now)
         try:
             self._follow(course, clients)
         finally:
@@ -153,12 +155,12 @@ class Drill:
         """Return the time in milliseconds since the epoch, unaffected by clock changes during the drill."""
         return int((self._zero + time.monotonic()) * 1000)
 
-    def _follow(self, course: Course, clients: Clients) -> None:
+    def _follow(self, course: DrillStateMachine, clients: ProbeRunner) -> None:
         told = 0
         while not course.is_over:
-            sight, looked_s = self._look(clients)
+            sight, looked_s = self._observe(clients)
             if self._why_broken_off:
-                course.break_off(self._why_broken_off, self._now())
+                course.abort(self._why_broken_off, self._now())
             acts = course.step(sight, self._now())
             for step in course.steps[told:]:
                 self._tell(step)
@@ -167,16 +169,16 @@ class Drill:
                 with suppress(Failure, CibError):  # The next step requests the action again.
                     self._do(act)
             has_checked = sight is not None and sight.is_idle and self._replication.is_needed
-            time.sleep(max(REPLICATION_S if has_checked else LOOK_S, RESTS * looked_s))
+            time.sleep(max(REPLICATION_S if has_checked else POLL_S, POLL_BACKOFF_FACTOR * looked_s))
 
-    def _look(self, clients: Clients) -> tuple[Sight | None, float]:
+    def _observe(self, clients: ProbeRunner) -> tuple[Observation | None, float]:
         """Return a snapshot of the cluster, or None if the query fails, and the CPU time spent on it."""
         try:
             client = self._backend.client()
             is_idle = _is_idle(client)
             state, begun = client.state(), time.process_time()
             document = self._backend.parsed()
-            status = read_served(document)
+            status = read_status_with_services(document)
             fencings = tuple(each for each in client.fence_history() if each not in self._earlier_fencings)
             replicas = check_replication(document, is_live=True) if is_idle and self._replication.is_needed else []
         except (Failure, ClientError, CibError):
@@ -191,7 +193,7 @@ class Drill:
         remote = {each.name for each in status.nodes if each.kind == "remote"}
         wanted = {each.name for each in self._plan.readiness.services}
         unsynced, in_bundles = self._replication.observe(replicas), set(bundle_nodes(document))
-        sight = Sight(
+        sight = Observation(
             has_mark=(mark := drill_mark.read(document)) is not None and mark.key == self._mark.key,
             is_held=bool(drill_mark.release(document, self._mark)),
             is_member=is_member,
@@ -206,8 +208,8 @@ class Drill:
                 if each != name and ((is_idle and each not in here) if each in remote else each not in state.members)
             ),
             places={each.name: each.nodes for each in status.services if each.name in wanted and each.state != "off"},
-            mishaps=(*_mishaps(self._before, status), *self._replication.losses),
-            silent=clients.silent(),
+            mishaps=(*_new_failures(self._before, status), *self._replication.losses),
+            silent=clients.failing(),
             refusal=self._refusal,
             fencings=tuple(fencing_views(fencings)),
             unsynced=unsynced,
@@ -228,7 +230,7 @@ class Drill:
                 self._backend.apply(requests)
 
     def _stop(self) -> None:
-        why = machine.pause(self._mark.node, STOPPED_S + self._foretold_ms // 1000)
+        why = machine.pause(self._mark.node, STOPPED_S + self._predicted_ms // 1000)
         self._refusal = why and f"{self._mark.node} was not stopped: {why}"
 
     def _reset(self) -> None:
@@ -240,7 +242,7 @@ class Drill:
             if error.rc != exit_codes.NO_SUCH:  # NO_SUCH: the reply was lost with the DC. Polling shows the result.
                 self._refusal = f"{self._mark.node} was not reset: {error.text}"
 
-    def _say_alive(self) -> None:
+    def _send_keepalives(self) -> None:
         for count in itertools.count():
             with suppress(ClientError), Client.connect(timeout_s=ANSWER_S) as client:
                 client.update_attribute(drill_mark.ALIVE, f"{self._mark.key}.{count}", lifetime="reboot", private=True)
@@ -256,7 +258,7 @@ class Drill:
     def _read_incidents(self) -> list[Incident] | None:
         """Return the incidents that the local node has recorded since the drill began, or None on error."""
         try:
-            account = account_in(self._backend.client().incidents(self._mark.origin, self._since))
+            account = decode_incidents(self._backend.client().incidents(self._mark.origin, self._since))
         except (Failure, ClientError):
             return None
         if not isinstance(account, NodeIncidents):
@@ -280,10 +282,11 @@ def _is_idle(client: Client) -> bool:
     return True
 
 
-def _mishaps(before: ClusterStatus, now: ClusterStatus) -> tuple[str, ...]:
+def _new_failures(before: ClusterStatus, now: ClusterStatus) -> tuple[str, ...]:
     known = {(each.node, each.key, each.call) for each in before.failures}
     return tuple(
-        f"{each.task} of {each.resource} failed on {each.node}: {failure_words(each.reason, each.rc, each.status_code)}"
+        f"{each.task} of {each.resource} failed on {each.node}: "
+f"{failure_description(each.reason, each.rc, each.status_code)}"
         for each in now.failures
         if (each.node, each.key, each.call) not in known
     )

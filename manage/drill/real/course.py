@@ -13,10 +13,10 @@ from msgspec import Struct
 
 from crmd.drill_mark import RETURN_MS, START_EVERY_MS, DrillMark
 from crmd.incidents.records import Step
-from manage.drill.forecast import some
+from manage.drill.forecast import abbreviated_list
 from manage.status.model import FencingView
 
-CALM_MS = 1500
+SETTLE_MS = 1500
 """How long the cluster must stay idle to count as stable. A recent event may not have reached the DC yet."""
 PATIENCE_MS = 30_000
 """How long to wait for an unavailable service while the cluster is idle. A promotion may be waiting for a monitor."""
@@ -24,9 +24,9 @@ SYNC_MS = 300_000
 """How long the replicas of an idle cluster may take to be in sync again."""
 BEGIN_MS = 60_000
 """How long a node may take to begin stopping."""
-OUT_MS = 900_000
+FAILOVER_TIMEOUT_MS = 900_000
 """The timeout for the failover. Three times the predicted downtime is used if that is longer."""
-BLIND_MS = 120_000
+CONTROLLER_TIMEOUT_MS = 120_000
 """How long the command waits for an unresponsive local controller. The DC takes over the rollback much earlier."""
 
 Places = dict[str, tuple[str, ...]]
@@ -45,7 +45,7 @@ class Act(Enum):
     ERASE = auto()
 
 
-class Sight(Struct, frozen=True, kw_only=True):
+class Observation(Struct, frozen=True, kw_only=True):
     """A snapshot of the cluster during a drill."""
 
     has_mark: bool = True
@@ -73,7 +73,7 @@ class Sight(Struct, frozen=True, kw_only=True):
     """The host of each replica of a bundle."""
 
 
-class Course:
+class DrillStateMachine:
     """Tracks the progress of a live drill and decides its next actions.
 
     The node is taken out of service at most once, and only while the drill's rollback mark is in the CIB.
@@ -82,7 +82,7 @@ class Course:
     def __init__(self, mark: DrillMark, foretold_ms: int, now: int) -> None:
         self._mark = mark
         self._began = self._seen_at = now
-        self._out_ms = max(OUT_MS, 3 * foretold_ms)
+        self._out_ms = max(FAILOVER_TIMEOUT_MS, 3 * foretold_ms)
         self._calm_since: int | None = None
         self._start_at = 0
         self._is_ordered = self._was_held = self._was_leaving = self._is_gone = self._is_judged = False
@@ -100,56 +100,56 @@ class Course:
         self.is_undone = False
         """Whether all of the drill's configuration changes have been removed."""
 
-    def break_off(self, why: str, now: int) -> None:
+    def abort(self, why: str, now: int) -> None:
         """Mark the drill as failed and begin the rollback."""
-        self._trouble(why, now)
-        self._turn(now)
+        self._record_problem(why, now)
+        self._begin_rollback(now)
 
-    def step(self, sight: Sight | None, now: int) -> list[Act]:
+    def step(self, sight: Observation | None, now: int) -> list[Act]:
         """Process a snapshot and return the actions to perform. `sight` is None if the controller does not respond."""
         if sight is None:
             self._calm_since = None
-            if now - self._seen_at >= BLIND_MS:
-                self._trouble(f"the controller on {self._mark.origin} stopped responding", now)
+            if now - self._seen_at >= CONTROLLER_TIMEOUT_MS:
+                self._record_problem(f"the controller on {self._mark.origin} stopped responding", now)
                 self.is_over = True
             return []
         self._seen_at, self.at_end = now, sight.places
         self._follow_fencing(sight, now)
         self._follow(sight, now)
-        return self._back(sight, now) if self.turned_at else self._out(sight, now)
+        return self._roll_back(sight, now) if self.turned_at else self._fail_over(sight, now)
 
-    def _follow_fencing(self, sight: Sight, now: int) -> None:
+    def _follow_fencing(self, sight: Observation, now: int) -> None:
         """Record failed or unplanned fencing. The only planned fencing is that of the target node in a reset drill."""
         planned = self._mark.node if self._mark.kind == "reset" and self._is_ordered else None
         for each in sight.fencings:
             # When the DC is reset, its own request may be recorded as failed merely because the DC is gone.
             if each.state.failed and not each.origin == each.target == planned:
-                self._trouble(f"fencing of {each.target} failed", now)
+                self._record_problem(f"fencing of {each.target} failed", now)
             elif each.has_fenced and each.target != planned:
-                self.break_off(f"{each.target} was fenced, which was not planned", now)
+                self.abort(f"{each.target} was fenced, which was not planned", now)
             elif each.has_fenced:
                 self._is_reset = True
         if planned and sight.refusal:
-            self._trouble(sight.refusal, now)
+            self._record_problem(sight.refusal, now)
         if self._has_returned and not sight.is_member:
-            self._trouble(f"{self._mark.node} left the cluster again after its return", now)
+            self._record_problem(f"{self._mark.node} left the cluster again after its return", now)
 
-    def _follow(self, sight: Sight, now: int) -> None:
+    def _follow(self, sight: Observation, now: int) -> None:
         node, kind = self._mark.node, self._mark.kind
         for sentence in sight.mishaps:
-            self._trouble(sentence, now)
+            self._record_problem(sentence, now)
         for other in sight.missing:
-            self.break_off(f"{other} went offline during the drill", now)
+            self.abort(f"{other} went offline during the drill", now)
         if not sight.has_mark and not self._is_judged:
-            self.break_off(
+            self.abort(
                 "the drill's record is no longer in the CIB: the DC rolled the drill back, or a user "
                 "deleted the record",
                 now,
             )
         if kind == "move" and not sight.is_online:
-            self.break_off(f"{node} went offline during the drill", now)
+            self.abort(f"{node} went offline during the drill", now)
         if self._was_held and not sight.is_held and not self.turned_at:
-            self.break_off(f"the standby attribute of {node} was changed during the drill", now)
+            self.abort(f"the standby attribute of {node} was changed during the drill", now)
         self._was_held = self._was_held or sight.is_held
         if not self._is_ordered or self._is_gone:
             return
@@ -158,62 +158,66 @@ class Course:
         self._was_leaving = self._was_leaving or sight.is_leaving
         if was_away or not sight.is_member:
             self._is_gone, self._calm_since = True, None
-            self._tell(f"{node} has left the cluster", now)
+            self._record_step(f"{node} has left the cluster", now)
         elif sight.refusal or (kind == "stop" and not self._was_leaving and now - self._began >= BEGIN_MS):
             self._is_ordered = False
-            self.break_off(sight.refusal or f"{node} did not begin to stop", now)
+            self.abort(sight.refusal or f"{node} did not begin to stop", now)
 
-    def _out(self, sight: Sight, now: int) -> list[Act]:
+    def _fail_over(self, sight: Observation, now: int) -> list[Act]:
         node, kind = self._mark.node, self._mark.kind
         if now - self._began >= self._out_ms:
-            self.break_off(f"the cluster did not become idle within {self._out_ms // 60_000} min", now)
-            return self._back(sight, now)
+            self.abort(f"the cluster did not become idle within {self._out_ms // 60_000} min", now)
+            return self._roll_back(sight, now)
         if kind != "move" and not self._is_ordered:
             self._is_ordered = True
-            self._tell(f"{node} is being reset" if kind == "reset" else f"stopping the cluster software on {node}", now)
+            self._record_step(
+                f"{node} is being reset" if kind == "reset" else f"stopping the cluster software on {node}", now
+            )
             return [Act.RESET if kind == "reset" else Act.STOP]
         if kind != "move" and not self._is_gone:
             return []
         if not sight.is_held:
-            self._tell(f"putting {node} in standby" + ("" if kind == "move" else " to prevent an early failback"), now)
+            self._record_step(
+                f"putting {node} in standby" + ("" if kind == "move" else " to prevent an early failback"), now
+            )
             return [Act.HOLD]
-        if not self._is_at_rest(sight, now, f"without {node}", is_ready=not sight.is_unclean):
+        if not self._has_settled(sight, now, f"without {node}", is_ready=not sight.is_unclean):
             return []
         if kind == "reset" and not self._is_reset and sight.refusal is None:
-            self._trouble(f"{node} left the cluster, but its reset was not confirmed", now)
+            self._record_problem(f"{node} left the cluster, but its reset was not confirmed", now)
         self.without, self.hosts_without = sight.places, sight.hosts
-        self._turn(now)
-        return self._back(sight, now)
+        self._begin_rollback(now)
+        return self._roll_back(sight, now)
 
-    def _back(self, sight: Sight, now: int) -> list[Act]:
+    def _roll_back(self, sight: Observation, now: int) -> list[Act]:
         node, is_late = self._mark.node, now - self.turned_at >= RETURN_MS
         if not self._is_judged:
             is_to_go = self._is_ordered and not self._is_gone
             is_here = sight.is_online and not sight.is_leaving and not is_to_go
             if is_here and self._is_gone:
                 self._has_returned = True
-                self._tell(f"{node} has rejoined", now)
+                self._record_step(f"{node} has rejoined", now)
             # The drill did not stop the node, so it does not wait for it.
             is_lost = self._mark.kind == "move" and not sight.is_online
             is_ready = (is_here or is_lost) and not sight.is_held
-            self._is_judged = self._is_at_rest(sight, now, "at the end", is_ready=is_ready)
+            self._is_judged = self._has_settled(sight, now, "at the end", is_ready=is_ready)
             if is_late and not self._is_judged:
                 what = "the cluster did not become idle" if is_here else f"{node} did not rejoin"
-                self._trouble(f"{what} within {RETURN_MS // 60_000} min", now)
+                self._record_problem(f"{what} within {RETURN_MS // 60_000} min", now)
                 self._is_judged = True
         if self._is_judged:
             self.is_undone = not sight.has_mark and not sight.is_held
-            self.is_over = self.is_undone or now - self.turned_at >= RETURN_MS + BLIND_MS
+            self.is_over = self.is_undone or now - self.turned_at >= RETURN_MS + CONTROLLER_TIMEOUT_MS
             return [] if self.is_over else [Act.ERASE]
         acts = [Act.RELEASE] if sight.is_held else []
         if sight.is_held:
-            self._tell(f"taking {node} out of standby", now)
+            self._record_step(f"taking {node} out of standby", now)
         if self._is_gone and not sight.is_member and self._mark.by_ssh and now >= self._start_at:
             self._start_at = now + START_EVERY_MS
             acts.append(Act.START)
         return acts
 
-    def _is_at_rest(self, sight: Sight, now: int, when: str, *, is_ready: bool) -> bool:
+    def _has_settled(self, sight: Observation, now: int, when: str, *, is_ready: bool) -> bool:
         """Return whether the cluster has settled. If so, record any services that are still down or out of sync."""
         if not is_ready or not sight.is_idle:
             self._calm_since = None
@@ -221,30 +225,30 @@ class Course:
         self._calm_since = now if self._calm_since is None else self._calm_since
         down = [name for name, nodes in sight.places.items() if not nodes]
         is_hopeless = bool(down and sight.mishaps)
-        if now - self._calm_since < (PATIENCE_MS if (down or sight.silent) and not is_hopeless else CALM_MS):
+        if now - self._calm_since < (PATIENCE_MS if (down or sight.silent) and not is_hopeless else SETTLE_MS):
             return False
         if sight.unsynced and not (down or sight.silent or self.troubles):
             if now - self._calm_since < SYNC_MS:
-                self._tell(f"waiting for the replicas to be in sync {when}", now)
+                self._record_step(f"waiting for the replicas to be in sync {when}", now)
                 return False
-            self._trouble(f"replicas not in sync {when}: {some(sight.unsynced)}", now)
+            self._record_problem(f"replicas not in sync {when}: {abbreviated_list(sight.unsynced)}", now)
         if down:
-            self._trouble(f"services down {when}: {some(down)}", now)
+            self._record_problem(f"services down {when}: {abbreviated_list(down)}", now)
         if sight.silent:
-            self._trouble(f"client checks failing {when}: {some(sight.silent)}", now)
+            self._record_problem(f"client checks failing {when}: {abbreviated_list(sight.silent)}", now)
         if not down and not sight.silent:
-            self._tell(f"all services are running {when}", now)
+            self._record_step(f"all services are running {when}", now)
         return True
 
-    def _turn(self, now: int) -> None:
+    def _begin_rollback(self, now: int) -> None:
         if not self.turned_at:
             self.turned_at, self._calm_since = now, None
 
-    def _trouble(self, text: str, now: int) -> None:
+    def _record_problem(self, text: str, now: int) -> None:
         if text not in self.troubles:
             self.troubles.append(text)
-            self._tell(text, now)
+            self._record_step(text, now)
 
-    def _tell(self, text: str, now: int) -> None:
+    def _record_step(self, text: str, now: int) -> None:
         if all(each.text != text for each in self.steps):
             self.steps.append(Step(now, text))

@@ -21,7 +21,7 @@ from manage.actions.asking_devices import FencingTest
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.drill import advice
 from manage.drill.evidence import Evidence
-from manage.drill.forecast import Forecaster, Loss, promotion_risk, some
+from manage.drill.forecast import Forecaster, Loss, abbreviated_list, promotion_risk
 from manage.ground.failure import Failure
 from manage.ground.remedy import advise
 from manage.replication.replicas import Replica, Sync
@@ -61,7 +61,7 @@ def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices:
     return all(asked.get(member, set()).issuperset(devices) for member in members)
 
 
-def refuse_second(document: Document) -> None:
+def reject_concurrent_drill(document: Document) -> None:
     """Raise Failure if another drill is in progress."""
     if (other := drill_mark.read(document)) is not None:
         raise Failure(
@@ -88,20 +88,20 @@ def readiness(
 
     `test` is a fencing test from the last hour, or None if there are no devices. Raises Failure.
     """
-    refuse_second(document)
+    reject_concurrent_drill(document)
     present = Forecaster(document, evidence, mark.began)
     cluster = present.rehearsal.cluster
     node = cluster.node_by_name[mark.node.lower()]
     services = tuple(each for each in present.rehearsal.services if each.state != "off")
-    loss, is_heeded = _foretold(document, present, evidence, mark)
+    loss, is_heeded = _predict(document, present, evidence, mark)
     risky = [(fate, each) for fate in loss.fates for each in fate.arrivals if not each.is_in_step]
     unverified = tuple(promotion_risk(fate, each)[0] for fate, each in risky if each.sync is Sync.UNKNOWN)
     doubtful = {each.resource for _, each in risky}
     doubtful |= {each.instance.resource for each in present.replicas if not each.sync.has_all_data}
     replicas = sorted({each.instance.resource for each in present.replicas if each.sync is Sync.IN_SYNC} - doubtful)
     objections = [
-        *_of_cluster(state),
-        *_of_node(cluster, node, is_heeded=is_heeded),
+        *_cluster_objections(state),
+        *_node_objections(cluster, node, is_heeded=is_heeded),
         *([] if mark.kind == "move" or present.keeps_quorum(node.name) else [_NO_QUORUM.format(node.name)]),
         *(f"{each.name} is not online" for each in cluster.nodes if each is not node and _is_missing(each)),
         *(f"{each.name} {each.text}" for each in services if not each.is_served),
@@ -110,13 +110,13 @@ def readiness(
         *(f"{name} would be fenced" for name in loss.fenced if (mark.kind, name) != ("reset", mark.node)),
         *_describe(present.replicas, "is not in sync", Sync.BEHIND, Sync.BROKEN),
         *(promotion_risk(fate, each)[0] for fate, each in risky if each.sync is Sync.ASYNCHRONOUS),
-        *_of_fencing(document, test, mark),
+        *_fencing_objections(document, test, mark),
     ]
     fences = cluster.options.fencing_enabled
     assured = [
-        f"all nodes are online ({some(present.nodes, 8)})",
+        f"all nodes are online ({abbreviated_list(present.nodes, 8)})",
         "all services are running, and are predicted to run after the failover",
-        *([f"replicas are in sync ({some(replicas, 8)})"] if replicas else []),
+        *([f"replicas are in sync ({abbreviated_list(replicas, 8)})"] if replicas else []),
         *(
             ["all fencing devices passed a test for all nodes within the last hour"]
             if fences and test is not None
@@ -135,13 +135,13 @@ def readiness(
     return Readiness(loss, services, distinct, tuple(assured), tuple(remarks), unverified, tuple(present.replicas))
 
 
-def _foretold(document: Document, present: Forecaster, evidence: Evidence, mark: DrillMark) -> tuple[Loss, bool]:
+def _predict(document: Document, present: Forecaster, evidence: Evidence, mark: DrillMark) -> tuple[Loss, bool]:
     """Return the predicted outcome, and whether the drill's standby attribute would take effect.
 
     A move or stop is simulated as a change of the CIB rather than as a node failure.
     """
     if mark.kind == "reset":
-        return present.of_nodes(mark.node), True
+        return present.predict_node_loss(mark.node), True
     supposed = document.copy()
     if mark.kind == "stop":
         requests = [set_transient_attribute(node_id(document, mark.node), SHUTDOWN, str(mark.began))]
@@ -150,10 +150,12 @@ def _foretold(document: Document, present: Forecaster, evidence: Evidence, mark:
         requests = drill_mark.hold(supposed, mark)
     operations.perform(supposed, requests, validator=None)
     then = Forecaster(supposed, evidence, mark.began)
-    return then.of_nodes(), mark.kind == "stop" or then.rehearsal.cluster.node_by_name[mark.node.lower()].standby
+    return then.predict_node_loss(), mark.kind == "stop" or then.rehearsal.cluster.node_by_name[
+        mark.node.lower()
+    ].standby
 
 
-def _of_cluster(state: ClusterState) -> Iterator[str]:
+def _cluster_objections(state: ClusterState) -> Iterator[str]:
     if not state.dc or not state.quorate or not state.config_writes:
         yield "there is no DC with quorum that could roll the drill back"
     elif DRILLS not in state.all_know:
@@ -162,14 +164,14 @@ def _of_cluster(state: ClusterState) -> Iterator[str]:
         yield advise("Wait until it is idle", "crm cluster wait_for_startup").after("the cluster is busy")
 
 
-def _of_node(cluster: Cluster, node: Node, *, is_heeded: bool) -> Iterator[str]:
+def _node_objections(cluster: Cluster, node: Node, *, is_heeded: bool) -> Iterator[str]:
     if node.standby or node.maintenance:
         yield f"{node.name} is in {'standby' if node.standby else 'maintenance'}"
     elif not is_heeded:
         remedy = advise("Delete the attribute", "crm_standby", "-D", "-l", "reboot", "-N", node.name)
         yield remedy.after("standby would have no effect, because a transient attribute overrides it")
     elif alone := [each.base_id for each in _primitives(cluster) if node in each.found.running_on and not each.managed]:
-        yield f"{some(alone)} on {node.name} is unmanaged and would not fail over"
+        yield f"{abbreviated_list(alone)} on {node.name} is unmanaged and would not fail over"
 
 
 def _is_missing(node: Node) -> bool:
@@ -184,7 +186,7 @@ def _describe(replicas: Iterable[Replica], problem: str, *states: Sync) -> Itera
             yield f"{each.instance.resource} on {each.instance.place} {problem} ({each.detail})"
 
 
-def _of_fencing(document: Document, test: FencingTest | None, mark: DrillMark) -> Iterator[str]:
+def _fencing_objections(document: Document, test: FencingTest | None, mark: DrillMark) -> Iterator[str]:
     if not cluster_options(document).stonith_enabled:
         if mark.kind == "reset":
             yield advice.SET_UP_FENCING.after("fencing is disabled")
@@ -197,7 +199,7 @@ def _of_fencing(document: Document, test: FencingTest | None, mark: DrillMark) -
     failing = (name for name in (test.out_of_reach if test else ()) if devices_for(fencing, name))
     yield from (advice.REPAIR_DEVICE.after(f"no device can fence {name}") for name in failing)
     if test is not None:
-        yield from test.bad_answers
+        yield from test.device_problems
         yield from (f"{member} could not test the fencing devices: {why}" for member, why in test.unasked.items())
 
 

@@ -11,18 +11,22 @@ from msgspec.structs import replace
 
 from crmd.drill_mark import DrillMark, Kind
 from crmd.incidents.records import Incident, Outage, Step
-from manage.drill.forecast import some
-from manage.drill.real.clients import Answers, Questions
-from manage.drill.real.course import Course
-from manage.drill.real.machine import WayBack
+from manage.drill.forecast import abbreviated_list
+from manage.drill.real.clients import ProbePlan, ProbeResults
+from manage.drill.real.course import DrillStateMachine
+from manage.drill.real.machine import RejoinPlan
 from manage.drill.real.readiness import Readiness
 from manage.drill.text import SERVICES_HEAD, columns, places, service_cells
-from manage.ground.durations import in_words
-from manage.history.incidents import story
+from manage.ground.durations import human_duration
+from manage.history.incidents import describe_incident
 from pengine.causes.occurrence import Code
 
 Verdict = Literal["passed", "passed, but not as foretold", "failed"]
-_DEEDS = {"move": "will be put in standby", "stop": "will have its cluster software stopped", "reset": "will be reset"}
+_ACTION_TEXTS = {
+    "move": "will be put in standby",
+    "stop": "will have its cluster software stopped",
+    "reset": "will be reset",
+}
 _NAMED_MAX = 10
 _NONE = "none detected"
 
@@ -35,12 +39,12 @@ class Plan(Struct, frozen=True):
     state: str
     """The version of the CIB."""
     readiness: Readiness
-    way_back: WayBack
-    questions: Questions
+    way_back: RejoinPlan
+    questions: ProbePlan
     objections: tuple[str, ...]
 
 
-class Away(Struct, frozen=True):
+class Downtime(Struct, frozen=True):
     """The lower and upper bound of a downtime. Periodic checks cannot measure it exactly."""
 
     at_least_ms: int
@@ -57,9 +61,9 @@ class ServiceRow(Struct, frozen=True):
     foretold_away_ms: int
     without: tuple[str, ...] | None
     """The nodes that ran the service after the failover, or None if the drill ended earlier."""
-    away: Away
+    away: Downtime
     at_end: tuple[str, ...]
-    away_on_return: Away
+    away_on_return: Downtime
     foretold_hosts: dict[str, str] = {}
     """The forecast host of each bundle replica in `foretold`."""
     hosts: dict[str, str] = {}
@@ -72,8 +76,8 @@ class ClientRow(Struct, frozen=True):
     service: str
     asked: str
     times: int
-    away: Away
-    away_on_return: Away
+    away: Downtime
+    away_on_return: Downtime
     is_any_replica: bool = False
     """Whether an answer from any replica of a bundle counted."""
 
@@ -111,7 +115,12 @@ class Report(Struct, frozen=True):
 
 
 def report(
-    plan: Plan, course: Course, answers: Sequence[Answers], incidents: Sequence[Incident] | None, version: str, now: int
+    plan: Plan,
+    course: DrillStateMachine,
+    answers: Sequence[ProbeResults],
+    incidents: Sequence[Incident] | None,
+    version: str,
+    now: int,
 ) -> Report:
     """Build the report of a finished drill. `incidents` are the incidents since the drill began."""
     mark, fates = plan.mark, {each.service: each for each in plan.readiness.loss.fates}
@@ -122,7 +131,7 @@ def report(
     rows = []
     for service in plan.readiness.services:
         name, fate = service.name, fates.get(service.name)
-        out, back = _aways(outages.get(name, ()), began, course.turned_at, now)
+        out, back = _sum_downtimes(outages.get(name, ()), began, course.turned_at, now)
         without = None if course.without is None else course.without.get(name, ())
         after, away_ms = (fate.after, fate.away_ms) if fate else (None, 0)
         hosts = {node: host for node, host in course.hosts_without.items() if node in (without or ())}
@@ -133,7 +142,7 @@ def report(
             one.question.service,
             one.question.text,
             one.times,
-            *_aways(one.gaps, began, course.turned_at, now),
+            *_sum_downtimes(one.gaps, began, course.turned_at, now),
             is_any_replica=bool(one.question.alternatives),
         )
         for one in answers
@@ -148,7 +157,7 @@ def report(
         verdict, tuple(troubles), deviations, mark.kind, mark.node, plan.cluster, mark.user, mark.origin,
         version, plan.state, began, now, plan.readiness.assured, plan.readiness.remarks, tuple(course.steps),
         tuple(rows), tuple(clients), plan.questions.unasked,
-        None if incidents is None else tuple(story(each, now) for each in incidents), course.is_undone,
+        None if incidents is None else tuple(describe_incident(each, now) for each in incidents), course.is_undone,
         plan.readiness.unverified, tuple(step for each in incidents or () for step in each.steps),
     )  # fmt: skip
 
@@ -163,7 +172,7 @@ def _recorded_faults(incidents: Iterable[Incident], kind: Kind) -> Iterator[str]
             yield from (step.text for step in incident.steps if step.event.code in faults)
 
 
-def _aways(outages: Iterable[Outage], began: int, turned_at: int, now: int) -> tuple[Away, Away]:
+def _sum_downtimes(outages: Iterable[Outage], began: int, turned_at: int, now: int) -> tuple[Downtime, Downtime]:
     """Return the total downtime of the failover and of the failback. An outage counts where it was detected."""
     sums = [[0, 0], [0, 0]]
     for each in outages:
@@ -171,7 +180,7 @@ def _aways(outages: Iterable[Outage], began: int, turned_at: int, now: int) -> t
         least, most = each.bounds(turned_at if is_back else began, now)
         sums[is_back][0] += least
         sums[is_back][1] += most
-    return Away(*sums[0]), Away(*sums[1])
+    return Downtime(*sums[0]), Downtime(*sums[1])
 
 
 def _is_unplanned_outage(row: ServiceRow) -> bool:
@@ -185,14 +194,14 @@ def _deviation(row: ServiceRow) -> str:
         return ""
     if set(row.foretold) != set(row.without) or row.foretold_hosts != row.hosts:
         actual, foretold = places(row.without, row.hosts), places(row.foretold, row.foretold_hosts)
-        return f"{row.service} started on {some(actual)} instead of {some(foretold)}"
+        return f"{row.service} started on {abbreviated_list(actual)} instead of {abbreviated_list(foretold)}"
     return ""
 
 
 def announcement(plan: Plan) -> Iterator[str]:
     """Yield the description of the drill that is shown before the user confirms it."""
     mark, fates = plan.mark, plan.readiness.loss.fates
-    yield f"{mark.node} {_DEEDS[mark.kind]}; " + ("predicted result:" if fates else "no downtime is expected.")
+    yield f"{mark.node} {_ACTION_TEXTS[mark.kind]}; " + ("predicted result:" if fates else "no downtime is expected.")
     if fates:
         yield from _indented(columns([SERVICES_HEAD, *(service_cells(each, mark.began) for each in fates)]))
     again = " Services that prefer this node will be interrupted again when they fail back." if fates else ""
@@ -247,8 +256,10 @@ def _downtimes(told: Report, row: ServiceRow) -> list[str]:
         (row.away_on_return, [each.away_on_return for each in asked]),
     ):
         plausible = (each for each in measured if each.at_most_ms >= recorded.at_least_ms)
-        longest = max(plausible, key=lambda each: each.at_most_ms, default=Away(0, 0))
-        figures.append(_away(longest) or ("unknown" if told.incidents is None else _away(recorded)))
+        longest = max(plausible, key=lambda each: each.at_most_ms, default=Downtime(0, 0))
+        figures.append(
+            _format_downtime(longest) or ("unknown" if told.incidents is None else _format_downtime(recorded))
+        )
     return figures
 
 
@@ -258,12 +269,12 @@ def _services(told: Report) -> Iterator[str]:
     rows = [
         (
             each.service,
-            some(each.before),
-            "unaffected" if each.foretold is None else some(places(each.foretold, each.foretold_hosts)),
-            "" if each.foretold is None else f"about {in_words(round(each.foretold_away_ms / 1000, 1))}",
-            "not tested" if each.without is None else some(places(each.without, each.hosts)) or "NOWHERE",
+            abbreviated_list(each.before),
+            "unaffected" if each.foretold is None else abbreviated_list(places(each.foretold, each.foretold_hosts)),
+            "" if each.foretold is None else f"about {human_duration(round(each.foretold_away_ms / 1000, 1))}",
+            "not tested" if each.without is None else abbreviated_list(places(each.without, each.hosts)) or "NOWHERE",
             out,
-            some(each.at_end) or "NOWHERE",
+            abbreviated_list(each.at_end) or "NOWHERE",
             back,
         )
         for each in touched
@@ -271,7 +282,7 @@ def _services(told: Report) -> Iterator[str]:
     ]
     yield from columns([head, *rows]) if rows else ()
     if others := [each.service for each in told.services if not _is_touched(each)]:
-        yield f"unaffected: {some(others, _NAMED_MAX)}"
+        yield f"unaffected: {abbreviated_list(others, _NAMED_MAX)}"
 
 
 def _is_touched(row: ServiceRow) -> bool:
@@ -281,7 +292,12 @@ def _is_touched(row: ServiceRow) -> bool:
 
 def _clients(rows: Sequence[ClientRow]) -> list[str]:
     cells = [
-        (one.service, str(one.times), *(_away(each) or _NONE for each in (one.away, one.away_on_return)), one.asked)
+        (
+            one.service,
+            str(one.times),
+            *(_format_downtime(each) or _NONE for each in (one.away, one.away_on_return)),
+            one.asked,
+        )
         for one in rows
     ]
     return (
@@ -296,7 +312,7 @@ def _unasked(unasked: dict[str, str]) -> list[str]:
     return [f"{', '.join(names)}: {why}" for why, names in by_reason.items()]
 
 
-def _away(away: Away) -> str:
+def _format_downtime(away: Downtime) -> str:
     """Format a downtime. The bounds are rounded outwards, so that the range contains the true value."""
     least, most = away.at_least_ms // 100 / 10, -(-away.at_most_ms // 100) / 10
     return "" if not most else f"{least:.1f} to {most:.1f} s" if least else f"at most {most:.1f} s"

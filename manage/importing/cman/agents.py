@@ -57,8 +57,8 @@ def _address(resource: Resource, _service: Sequence[Resource], builder: Proposal
     try:
         address = ipaddress.ip_interface(resource.name)
     except ValueError:
-        raise tag.refusal(f'address="{resource.name}": expected an IP address with an optional /PREFIX') from None
-    tag.settle("family")
+        raise tag.error(f'address="{resource.name}": expected an IP address with an optional /PREFIX') from None
+    tag.mark_handled("family")
     text = (
         f"{tag.place}: {address.ip} responds to ping, so its service is still running and would run twice. "
         "Stop the service in the old cluster first"
@@ -72,7 +72,7 @@ def _address(resource: Resource, _service: Sequence[Resource], builder: Proposal
 
 def _mount(resource: Resource, device: str, fstype: str, options: str = "") -> Counterpart:
     tag = resource.tag
-    tag.settle("fsid", "quick_status", "use_findmnt")
+    tag.mark_handled("fsid", "quick_status", "use_findmnt")
     directory = str(PurePosixPath(tag.needed("mountpoint")))
     parameters = {
         "device": device,
@@ -95,19 +95,19 @@ def _disk_of(resource: Resource) -> str:
     return f"UUID={device}" if _UUID.fullmatch(device) else f"LABEL={device}"
 
 
-def _tell_of_volume(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> None:
+def _note_logical_volume(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> None:
     if _VOLUME.fullmatch(device := _disk_of(resource)) and not any(each.tag.name == "lvm" for each in service):
         text = f"if clvmd used to activate {device}, add an LVM-activate resource before the filesystem"
         builder.note(Verdict.TO_DO, resource.tag.place, text)
 
 
 def _filesystem(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
-    _tell_of_volume(resource, service, builder)
+    _note_logical_volume(resource, service, builder)
     return _mount(resource, _disk_of(resource), resource.tag.text("fstype", "auto"))
 
 
 def _cluster_filesystem(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
-    _tell_of_volume(resource, service, builder)
+    _note_logical_volume(resource, service, builder)
     found = _mount(resource, _disk_of(resource), "gfs2")
     found.stays = not resource.tag.flag("force_unmount")
     if resource.tag.choice("fstype", ("gfs", "gfs2"), "gfs2") == "gfs":
@@ -200,7 +200,7 @@ def _nfs_client(resource: Resource, _service: Sequence[Resource], builder: Propo
 def _exported(resource: Resource) -> str:
     if directory := resource.inherited("path", "mountpoint"):
         return str(PurePosixPath(directory))
-    raise resource.use.refusal("expected the attribute path or an enclosing <fs>")
+    raise resource.use.error("expected the attribute path or an enclosing <fs>")
 
 
 def _apache(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
@@ -276,7 +276,7 @@ def _guest(resource: Resource, _service: Sequence[Resource], builder: ProposalBu
         builder.note(Verdict.TO_DO, tag.place, f"save the guest's libvirt XML as {file} on every node")
     if tag.choice("migrate", ("live", "pause"), "live") == "pause":
         builder.note(Verdict.DIFFERS, tag.place, "a guest is not paused while it migrates")
-    tag.settle("use_virsh")
+    tag.mark_handled("use_virsh")
     uri = tag.text("hypervisor_uri", "auto")
     kind = tag.choice("hypervisor", ("auto", "qemu", "xen"), "auto")
     parameters = {

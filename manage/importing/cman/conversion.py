@@ -7,13 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from cib.tree.xml import Element, children, tag_of
 from manage.importing.builder import ProposalBuilder, format_pairs
-from manage.importing.proposal import NotImported, Place, Remark, Verdict
+from manage.importing.proposal import NotImported, Place, PreviewNote, Verdict
 from manage.language.write import always_quoted
 
 _YES, _NO = ("1", "yes", "on", "true"), ("0", "no", "off", "false")
 _SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400, "w": 604_800, "y": 31_536_000}
 _SPAN = re.compile(r"([0-9]{1,9})([smhdwy]?)")
-_WORDS_OF_LINES = ("meta", "params", "op", "rule", "utilization", "attributes", "operations", "fencing_topology")
+_CRM_KEYWORDS = ("meta", "params", "op", "rule", "utilization", "attributes", "operations", "fencing_topology")
 
 
 class Tag:
@@ -29,7 +29,7 @@ class Tag:
         """Whether another element refers to this definition."""
         self._read: set[str] = set()
 
-    def refusal(self, text: str) -> NotImported:
+    def error(self, text: str) -> NotImported:
         """Return an import error that includes this element's name and line."""
         return NotImported((self.place, f"<{self.name}>: {text}"))
 
@@ -45,20 +45,20 @@ class Tag:
         self._read.add(name)
         value = self.values.get(name, default)
         if len(value.splitlines()) > 1 or value.rstrip(" ") != value.rstrip():
-            raise self.refusal(f"{name} has a line break or another control character")
+            raise self.error(f"{name} has a line break or another control character")
         return value
 
     def needed(self, name: str) -> str:
         """Return a required attribute. Raises NotImported if it is missing."""
         if name not in self.values:
-            raise self.refusal(f"expected the attribute {name}")
+            raise self.error(f"expected the attribute {name}")
         return self.text(name).strip()
 
     def choice(self, name: str, words: tuple[str, ...], default: str) -> str:
         """Return an attribute in lower case. Raises NotImported unless it is one of `words`."""
         value = self.text(name, default).strip().lower()
         if value not in words:
-            raise self.refusal(f'{name}="{value}": expected one of {", ".join(words)}')
+            raise self.error(f'{name}="{value}": expected one of {", ".join(words)}')
         return value
 
     def flag(self, name: str, default: bool = False) -> bool:
@@ -69,34 +69,34 @@ class Tag:
         """Return an integer attribute, or 0 if it is missing."""
         value = self.text(name, "0").strip()
         if not re.fullmatch(r"-?[0-9]{1,9}", value):
-            raise self.refusal(f'{name}="{value}": expected a whole number')
+            raise self.error(f'{name}="{value}": expected a whole number')
         return int(value)
 
     def seconds(self, name: str) -> int:
         """Return a duration attribute (90, 5m, 1h30m) in seconds, or 0 if it is missing."""
         value = self.text(name, "0").strip().lower()
         if _SPAN.sub("", value):
-            raise self.refusal(f'{name}="{value}": expected seconds, or a time such as 5m or 1h30m')
+            raise self.error(f'{name}="{value}": expected seconds, or a time such as 5m or 1h30m')
         return sum(int(count) * _SECONDS[unit] for count, unit in _SPAN.findall(value))
 
-    def settle(self, *names: str) -> None:
+    def mark_handled(self, *names: str) -> None:
         """Mark the named attributes, or by default the whole element, as handled so that they are not reported."""
         self.is_used = True
         self._read.update(names or self.values)
         for child in () if names else self.children:
-            child.settle()
+            child.mark_handled()
 
-    def left_out(self) -> Iterator[Remark]:
+    def unconverted(self) -> Iterator[PreviewNote]:
         """Yield a note for each unread element or attribute. Values are omitted because they may be passwords."""
         if not self.is_used:
             if self.values or self.children:
                 named = f' name="{self.values["name"]}"' if "name" in self.values else ""
-                yield Remark(Verdict.NO_COUNTERPART, self.place, f"<{self.name}{named}>")
+                yield PreviewNote(Verdict.NO_COUNTERPART, self.place, f"<{self.name}{named}>")
             return
         if unread := [name for name in self.values if name not in self._read]:
-            yield Remark(Verdict.NO_COUNTERPART, self.place, f"{', '.join(unread)} of <{self.name}>")
+            yield PreviewNote(Verdict.NO_COUNTERPART, self.place, f"{', '.join(unread)} of <{self.name}>")
         for child in self.children:
-            yield from child.left_out()
+            yield from child.unconverted()
 
 
 def new_builder(node_names: Iterable[str], local_nodes: Iterable[str]) -> ProposalBuilder:
@@ -104,7 +104,7 @@ def new_builder(node_names: Iterable[str], local_nodes: Iterable[str]) -> Propos
 
     The same file therefore always produces the same IDs, and a second import is rejected as a conflict.
     """
-    return ProposalBuilder(_to_id, (*node_names, *_WORDS_OF_LINES), local_nodes)
+    return ProposalBuilder(_to_id, (*node_names, *_CRM_KEYWORDS), local_nodes)
 
 
 def _to_id(name: str) -> str:
@@ -118,15 +118,15 @@ def by_name(tags: Iterable[Tag]) -> dict[str, Tag]:
     for tag in tags:
         name = tag.needed("name")
         if (first := found.setdefault(name.lower(), tag)) is not tag:
-            raise tag.refusal(f"the name '{name}' is already used on line {first.place.line}")
+            raise tag.error(f"the name '{name}' is already used on line {first.place.line}")
     return found
 
 
-def tell_of_unused(definitions: Iterable[Tag], builder: ProposalBuilder) -> None:
+def note_unused(definitions: Iterable[Tag], builder: ProposalBuilder) -> None:
     """Add a preview note for each definition that is never referenced."""
     for tag in definitions:
         if not tag.is_named:
-            tag.settle()
+            tag.mark_handled()
             builder.note(Verdict.NO_COUNTERPART, tag.place, f"an unused <{tag.name}>")
 
 

@@ -22,7 +22,7 @@ class Domain(Struct, frozen=True):
     is_restricted: bool = False
     fails_back: bool = True
 
-    def takes_back(self, node_count: int) -> bool:
+    def causes_failback(self, node_count: int) -> bool:
         """Return whether a running service can fail back to a more preferred node."""
         is_ranked = self.fails_back and any(self.ranks.values())
         return is_ranked or (not self.is_restricted and 0 < len(self.ranks) < node_count)
@@ -47,7 +47,7 @@ class Domains:
         # A node without a priority ranks last with central_processing, and first otherwise.
         self._no_priority = _LAST_PRIORITY + 1 if manager.flag("central_processing") else 0
 
-    def of(self, service: Tag) -> Domain:
+    def for_service(self, service: Tag) -> Domain:
         """Return a service's failover domain, or an empty domain if it has none. Raises NotImported."""
         name = service.text("domain").strip()
         if (tag := self.tags.get(name.lower())) is None:
@@ -74,11 +74,11 @@ class Domains:
         domain = Domain(
             {n: ranks[p] for n, p in priorities.items()}, tag.flag("restricted"), not tag.flag("nofailback")
         )
-        self._builder.note(Verdict.SAME, tag.place, f"domain {tag.needed('name')}: {_in_words(domain)}")
+        self._builder.note(Verdict.SAME, tag.place, f"domain {tag.needed('name')}: {_describe(domain)}")
         return domain
 
 
-def _in_words(domain: Domain) -> str:
+def _describe(domain: Domain) -> str:
     ranks = sorted(set(domain.ranks.values()), reverse=True)
     order = ", then ".join(" or ".join(node for node, its in domain.ranks.items() if its == rank) for rank in ranks)
     back = ("; with failback" if domain.fails_back else "; without failback") * (len(ranks) > 1)

@@ -16,7 +16,7 @@ from cib.values.scalars import is_name
 from manage.agents.metadata import read_metadata
 from manage.configuration.working_copy import WorkingCopy
 from manage.importing.builder import ProposalBuilder
-from manage.importing.cman.conversion import Tag, by_name, pairs, tell_of_unused
+from manage.importing.cman.conversion import Tag, by_name, note_unused, pairs
 from manage.importing.proposal import Verdict
 
 _BY_HAND = ("fence_manual", "fence_ack_manual")
@@ -36,7 +36,7 @@ _ALWAYS_TLS = ("fence_ilo", "fence_ilo2")
 _ACTIONS = {"reboot": "reboot", "off": "off", "disable": "off", "on": "on", "enable": "on"}
 
 
-class _Use(Struct):
+class _DeviceEntry(Struct):
     """A `<device>` entry in a fence method: one action of one device on one node."""
 
     tag: Tag
@@ -68,12 +68,12 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, buil
     # SBD replaces the quorum disk as the last level, after the imported devices, unless a topology already exists.
     sbd = sbd_devices(copy) if cluster.below("quorumd") and not fencing_topology(copy.document) else []
     for tag in cluster.below("fence_daemon"):
-        _tell_of_daemon(tag, builder)
+        _note_daemon_options(tag, builder)
     known = by_name(cluster.below("fencedevices", "fencedevice"))
     tags = cluster.below("clusternodes", "clusternode")
     if there := [device.id for device in fencing_devices(copy.document) if device.id not in sbd]:
         for tag in (*known.values(), *(each for node in tags for each in node.children if "fence" in each.name)):
-            tag.settle()
+            tag.mark_handled()
         text = (
             "the fence devices in the file are not imported, because the cluster already has its own "
             f"({', '.join(there)})"
@@ -97,11 +97,11 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, buil
         for use in (use for uses in methods for use in uses if use.agent == "fence_scsi"):
             _complete_reservation(use, number, builder)
         for use in (use for uses in methods for use in uses):
-            _bring_up_to_date(use, builder)
-            _allow_its_time(use, options.stonith_timeout_ms // 1000, builder)
-            _tell_of_other_name(use, tag.needed("name"), builder)
+            _update_parameters(use, builder)
+            _extend_timeouts(use, options.stonith_timeout_ms // 1000, builder)
+            _note_different_nodename(use, tag.needed("name"), builder)
         levels[node] = [[_device(use, node, use.name in unfencing, devices) for use in uses] for uses in methods]
-    tell_of_unused(known.values(), builder)
+    note_unused(known.values(), builder)
     _write([device for alike in devices.values() for device in alike], levels, sbd, builder)
     if levels and len(levels) == len(tags) and not is_on:
         builder.lines.append("property stonith-enabled=true")
@@ -114,7 +114,7 @@ def sbd_devices(copy: WorkingCopy) -> list[str]:
     return [device.id for device in fencing_devices(copy.document) if device.type in _BY_DISK]
 
 
-def _tell_of_daemon(tag: Tag, builder: ProposalBuilder) -> None:
+def _note_daemon_options(tag: Tag, builder: ProposalBuilder) -> None:
     if tag.number("post_fail_delay"):
         # Not converted to a delay on all devices, which would replace the fencing delay that decides a two-node fence
         # race.
@@ -133,12 +133,12 @@ def _tell_of_daemon(tag: Tag, builder: ProposalBuilder) -> None:
         )
 
 
-def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> list[_Use]:
+def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> list[_DeviceEntry]:
     """Return the device entries of a fence method, or none if the method is manual.
 
     An off/on pair becomes one reboot, because a fencing level switches all its devices off before switching any on.
     """
-    method.settle("name")
+    method.mark_handled("name")
     uses = [_use(tag, known) for tag in method.below("device")]
     if any(use.agent in _BY_HAND for use in uses):
         builder.note(
@@ -157,24 +157,24 @@ def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> lis
     return list(switching.values())
 
 
-def _use(tag: Tag, known: dict[str, Tag]) -> _Use:
+def _use(tag: Tag, known: dict[str, Tag]) -> _DeviceEntry:
     device = known.get(tag.needed("name").lower())
     if device is None:
-        raise tag.refusal(f"there is no <fencedevice> with the name '{tag.needed('name')}'")
+        raise tag.error(f"there is no <fencedevice> with the name '{tag.needed('name')}'")
     device.is_named = True
     agent = PurePath(device.needed("agent")).name
     if agent == "fence_pcmk":
-        raise device.refusal(
+        raise device.error(
             "this cluster uses fence_pcmk, so its configuration is in Pacemaker's CIB: load that with 'crm "
             "configure load xml update FILE'"
         )
     if not agent.startswith("fence_") or not is_name(agent):
-        raise device.refusal(f'agent="{agent}": expected a fence agent, whose name begins with fence_')
+        raise device.error(f'agent="{agent}": expected a fence agent, whose name begins with fence_')
     given: dict[str, Tag] = {}
     for source in (device, tag):
         for name in filter(is_name, source.values):
             if name != "name" and given.setdefault(name, source).text(name) != source.text(name):
-                raise tag.refusal(f"{name} has a different value on line {device.place.line}: remove one of the two")
+                raise tag.error(f"{name} has a different value on line {device.place.line}: remove one of the two")
     values = {name: source.text(name) for name, source in given.items()}
     word = "action" if "action" in given else "option"
     action = _ACTIONS[given.get(word, tag).choice(word, tuple(_ACTIONS), "reboot")]
@@ -189,7 +189,7 @@ def _use(tag: Tag, known: dict[str, Tag]) -> _Use:
     delay_s = given.get("delay", tag).seconds("delay")
     login_s, *switch_s = (given.get(name, tag).seconds(name) or usual for name, usual in _WAITS_S.items())
     plug, longest_s = values.get(plug_name, ""), login_s + 2 * sum(switch_s)
-    return _Use(tag, device.needed("name"), agent, parameters, plug, action, delay_s, longest_s)
+    return _DeviceEntry(tag, device.needed("name"), agent, parameters, plug, action, delay_s, longest_s)
 
 
 def _unfencing(node: Tag, fencing: set[str]) -> set[str]:
@@ -197,11 +197,11 @@ def _unfencing(node: Tag, fencing: set[str]) -> set[str]:
     named = {name.lower(): name for name in fencing}
     mirrors = [tag for tag in node.below("unfence", "device") if tag.values.get("name", "").lower() in named]
     for tag in mirrors:
-        tag.settle()
+        tag.mark_handled()
     return {named[tag.values["name"].lower()] for tag in mirrors}
 
 
-def _bring_up_to_date(use: _Use, builder: ProposalBuilder) -> None:
+def _update_parameters(use: _DeviceEntry, builder: ProposalBuilder) -> None:
     """Rename obsolete parameters, which current agents would ignore, and warn about certificate checks."""
     parameters = use.parameters
     if former := [name for name in _RENAMED if name in parameters]:
@@ -217,7 +217,7 @@ def _bring_up_to_date(use: _Use, builder: ProposalBuilder) -> None:
         builder.note(Verdict.TO_DO, use.tag.place, text)
 
 
-def _allow_its_time(use: _Use, timeout_s: int, builder: ProposalBuilder) -> None:
+def _extend_timeouts(use: _DeviceEntry, timeout_s: int, builder: ProposalBuilder) -> None:
     if use.longest_s > timeout_s:
         for action in ("reboot", "off", "on"):
             use.parameters.setdefault(f"pcmk_{action}_timeout", f"{use.longest_s}s")
@@ -234,14 +234,14 @@ def _parameter_names(agent: str) -> set[str]:
     return {parameter.name for parameter in metadata.parameters} if metadata else set()
 
 
-def _tell_of_other_name(use: _Use, node: str, builder: ProposalBuilder) -> None:
+def _note_different_nodename(use: _DeviceEntry, node: str, builder: ProposalBuilder) -> None:
     if (name := use.tag.values.get("nodename", node)).lower().partition(".")[0] != node.lower().partition(".")[0]:
         builder.note(
             Verdict.TO_DO, use.tag.place, f"test {use.agent}: it now receives the cluster node name instead of {name}"
         )
 
 
-def _complete_reservation(use: _Use, node_number: int, builder: ProposalBuilder) -> None:
+def _complete_reservation(use: _DeviceEntry, node_number: int, builder: ProposalBuilder) -> None:
     """Supply the fence_scsi key that cman provided, and ask the user for the disk list that clvmd provided."""
     use.parameters.setdefault("key", f"{node_number:x}")
     if "devices" not in use.parameters:
@@ -252,7 +252,7 @@ def _complete_reservation(use: _Use, node_number: int, builder: ProposalBuilder)
         builder.note(Verdict.TO_DO, use.tag.place, text)
 
 
-def _device(use: _Use, node: str, unfences: bool, devices: dict[object, list[_Device]]) -> _Device:
+def _device(use: _DeviceEntry, node: str, unfences: bool, devices: dict[object, list[_Device]]) -> _Device:
     """Return the stonith resource for a device entry, reusing a compatible one if possible."""
     unfences = unfences or use.agent in _RESERVE_DISKS
     parameters, plug = dict(use.parameters), use.plug

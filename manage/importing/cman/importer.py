@@ -7,12 +7,12 @@ from collections.abc import Sequence
 
 from cib.errors import ParseError
 from cib.tree.xml import parse
-from manage.actions.other_nodes import is_here
+from manage.actions.other_nodes import is_local_node
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.text_files import is_xml
 from manage.importing.cman.conversion import Tag, new_builder
 from manage.importing.cman.fencing import convert_fencing, sbd_devices
-from manage.importing.cman.membership import node_names, tell_of_membership
+from manage.importing.cman.membership import node_names, note_membership
 from manage.importing.cman.quorum_disk import convert_quorum_disk
 from manage.importing.cman.services import convert_services
 from manage.importing.proposal import NotImported, Place, Proposal, Source
@@ -31,21 +31,21 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     members = copy.member_names()
     nodes = node_names(cluster, members)
     # Preflight checks run only on this node, because other nodes may be down during the migration.
-    builder = new_builder([*copy.node_names(), *nodes.values()], filter(is_here, members))
-    tell_of_membership(cluster, nodes, members, builder)
+    builder = new_builder([*copy.node_names(), *nodes.values()], filter(is_local_node, members))
+    note_membership(cluster, nodes, members, builder)
     is_fenced = convert_fencing(cluster, nodes, copy, builder)
     services: list[str] = []
     for manager in cluster.below("rm"):
         if manager.flag("disabled"):
-            raise manager.refusal("rgmanager is disabled in this file, so its services were not in use")
+            raise manager.error("rgmanager is disabled in this file, so its services were not in use")
         services += convert_services(manager, nodes, is_fenced, copy, builder)
     for tag in cluster.below("quorumd"):
         convert_quorum_disk(tag, len(nodes), services, bool(sbd_devices(copy)), builder)
     if not builder.lines:
-        raise cluster.refusal(
+        raise cluster.error(
             "there is no <service>, <vm> or fence device to import. To add nodes, use 'crm cluster join'"
         )
-    builder.remarks += cluster.left_out()
+    builder.remarks += cluster.unconverted()
     return builder.proposal()
 
 
@@ -63,5 +63,5 @@ def _read(sources: Sequence[Source]) -> Tag:
             problem = "an '&' has to be written as '&amp;'"
         raise NotImported((Place(first.name, error.line), problem)) from None
     if cluster.name != "cluster":
-        raise cluster.refusal("expected <cluster> as the outermost element")
+        raise cluster.error("expected <cluster> as the outermost element")
     return cluster

@@ -17,7 +17,7 @@ def node_names(cluster: Tag, members: Sequence[str]) -> dict[str, str]:
     tags = by_name(cluster.below("clusternodes", "clusternode"))
     for name, tag in tags.items():
         if not all(letter.isalnum() or letter in "._-" for letter in name):
-            raise tag.refusal(f'name="{name}": expected a host name')
+            raise tag.error(f'name="{name}": expected a host name')
     whole = {member.lower(): member for member in members}
     short = {_short(member): member for member in members}
     is_clear = len(short) == len(members) and len({_short(name) for name in tags}) == len(tags)
@@ -36,12 +36,12 @@ def _short(name: str) -> str:
     return name.lower().partition(".")[0]
 
 
-def tell_of_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[str], builder: ProposalBuilder) -> None:
+def note_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[str], builder: ProposalBuilder) -> None:
     """Add preview notes for the membership settings, which have no equivalent in the CIB."""
-    cluster.settle("name", "alias", "config_version")
+    cluster.mark_handled("name", "alias", "config_version")
     for tag in cluster.below("clusternodes", "clusternode"):
         here = nodes[tag.needed("name").lower()]
-        tag.settle("nodeid", *(["votes"] if tag.values.get("votes") == "1" else []))
+        tag.mark_handled("nodeid", *(["votes"] if tag.values.get("votes") == "1" else []))
         if members and here not in members:
             builder.note(
                 Verdict.TO_DO,
@@ -49,7 +49,7 @@ def tell_of_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[st
                 f"{here} is not a cluster node yet and must join under this name: run 'crm cluster add {here}'",
             )
         for other in tag.below("altname"):
-            other.settle()
+            other.mark_handled()
             builder.note(Verdict.TO_DO, other.place, "add a second link to ha.cf to replace the redundant ring")
     for tag in cluster.below("cman"):
         expected = tag.number("expected_votes")

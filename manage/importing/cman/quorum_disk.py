@@ -73,18 +73,18 @@ def convert_quorum_disk(
                 heuristic.place,
                 "a heuristic whose failure only removes the quorum disk's votes from its node",
             )
-    tag.settle()
+    tag.mark_handled()
 
 
 def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str], builder: ProposalBuilder) -> None:
     if len(heuristics) > _HEURISTICS_MAX:
-        raise heuristics[_HEURISTICS_MAX].refusal(f"expected at most {_HEURISTICS_MAX}")
+        raise heuristics[_HEURISTICS_MAX].error(f"expected at most {_HEURISTICS_MAX}")
     patience_s = (tag.seconds("interval") or 1) * ((tag.number("tko") or _CYCLES) - 1)
     scores = {_check(each, patience_s, builder): max(each.number("score"), 1) for each in heuristics}
     total = sum(scores.values())
     least = tag.number("min_score") if tag.number("min_score") > 0 else (total + 1) // 2
     if least > total:
-        raise tag.refusal(f'min_score="{least}": expected at most {total}, the sum of all heuristic scores')
+        raise tag.error(f'min_score="{least}": expected at most {total}, the sum of all heuristic scores')
     spare = total - least
     fatal = [
         names

@@ -30,7 +30,7 @@ def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: Pr
     tag = service.tag
     policy = tag.choice("recovery", _POLICIES, "restart")
     if head is not service:
-        return _of_subtree(head, policy, builder)
+        return _subtree_recovery(head, policy, builder)
     if policy == "restart-disable":
         builder.note(
             Verdict.DIFFERS,
@@ -67,7 +67,7 @@ def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: Pr
     return Recovery(_limit(restarts, expiry_s))
 
 
-def _of_subtree(head: Resource, policy: str, builder: ProposalBuilder) -> Recovery:
+def _subtree_recovery(head: Resource, policy: str, builder: ProposalBuilder) -> Recovery:
     use = head.use
     if head.subtree == "independent":
         builder.note(Verdict.SAME, use.place, "an independent subtree restarts separately, and moves with its service")
@@ -101,7 +101,7 @@ def operations_of(
     for action in (*resource.tag.below("action"), *resource.use.below("action")):
         name = action.values.get("name", "").replace("status", "monitor")
         if name in timeouts and action.values.get("depth", "0") in ("0", "*"):
-            action.settle("name", "depth")
+            action.mark_handled("name", "depth")
             if name == "monitor" and "interval" in action.values:
                 interval_s = action.seconds("interval")
             # Ignore a short timeout that rgmanager did not enforce, because it is untested.

@@ -11,7 +11,7 @@ from pathlib import PurePosixPath
 from manage.configuration.working_copy import WorkingCopy
 from manage.importing.builder import ProposalBuilder
 from manage.importing.cman.agents import COUNTERPARTS, Counterpart
-from manage.importing.cman.conversion import Tag, pairs, tell_of_unused
+from manage.importing.cman.conversion import Tag, note_unused, pairs
 from manage.importing.cman.domains import STICKINESS, Domain, Domains
 from manage.importing.cman.recovery import Recovery, operations_of, recovery_of
 from manage.importing.cman.trees import Resource, definitions_in, in_start_order
@@ -52,20 +52,18 @@ def convert_services(
     services: dict[str, _Service] = {}
     for root, *_ in trees:
         if (name := f"{root.tag.name}:{root.name}") in services:
-            raise root.use.refusal(
-                f"the name '{root.name}' is already used on line {services[name].root.use.place.line}"
-            )
-        services[name] = _Service(root, builder.new_id(root.name), domains.of(root.tag))
+            raise root.use.error(f"the name '{root.name}' is already used on line {services[name].root.use.place.line}")
+        services[name] = _Service(root, builder.new_id(root.name), domains.for_service(root.tag))
     for service, tree in zip(services.values(), trees, strict=True):
         _find_members(service, tree, builder)
-    _hold_back(list(services.values()), is_fenced, builder)
+    _keep_unsafe_services_stopped(list(services.values()), is_fenced, builder)
     clones = _Clones(list(services.values()), copy, builder)
     for service in services.values():
         _write(service, clones, len(nodes), builder)
         _depend(service, services, builder)
-    _refuse_circles(services)
+    _reject_cycles(services)
     _exclude(list(services.values()), builder)
-    tell_of_unused([*definitions.values(), *domains.tags.values()], builder)
+    note_unused([*definitions.values(), *domains.tags.values()], builder)
     if services:
         builder.note(
             Verdict.TO_DO,
@@ -79,7 +77,7 @@ def convert_services(
     return [service.id for service in services.values()]
 
 
-def _hold_back(services: list[_Service], is_fenced: bool, builder: ProposalBuilder) -> None:
+def _keep_unsafe_services_stopped(services: list[_Service], is_fenced: bool, builder: ProposalBuilder) -> None:
     """Keep services stopped that could corrupt data without fencing, or that used the drbd init script."""
     has_drbd = any(member.resource.tag.name == "drbd" for service in services for member in service.members)
     for service in services:
@@ -87,7 +85,7 @@ def _hold_back(services: list[_Service], is_fenced: bool, builder: ProposalBuild
             # Drop the script. As a stopped resource it would be found running and be stopped, along with every DRBD
             # device.
             service.members.remove(member)
-            member.resource.tag.settle("name")
+            member.resource.tag.mark_handled("name")
             text = (
                 "the drbd script is not imported, because the cluster starts DRBD itself: add a resource "
                 "for each DRBD device that has no <drbd> element"
@@ -123,9 +121,9 @@ def _find_members(service: _Service, tree: list[Resource], builder: ProposalBuil
                 service.members.append(_Member(resource, found))
             seen.add(whole)
         elif kind == "nfsexport":  # It only passes its directory on to its children.
-            resource.tag.settle("name")
+            resource.tag.mark_handled("name")
         elif resource.parent is not None:
-            resource.tag.settle("ref", *resource.tag.values)
+            resource.tag.mark_handled("ref", *resource.tag.values)
             builder.note(
                 Verdict.NO_COUNTERPART,
                 resource.use.place,
@@ -134,7 +132,7 @@ def _find_members(service: _Service, tree: list[Resource], builder: ProposalBuil
             service.is_unfinished = True
 
 
-def _are_apart(one: _Service, two: _Service) -> bool:
+def _have_disjoint_domains(one: _Service, two: _Service) -> bool:
     first, second = one.domain, two.domain
     return first.is_restricted and second.is_restricted and first.ranks.keys().isdisjoint(second.ranks)
 
@@ -147,10 +145,10 @@ def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member
             found = member.counterpart
             others = holders.setdefault(found.claim, [])
             for other, its in () if found.is_shared else others:
-                if not (found.is_per_node and _are_apart(service, other)):
+                if not (found.is_per_node and _have_disjoint_domains(service, other)):
                     way = ", or give the services restricted domains without a common node" if found.is_per_node else ""
                     where = f"'{other.root.name}' (line {its.resource.use.place.line})"
-                    raise member.resource.use.refusal(
+                    raise member.resource.use.error(
                         f"{found.claim} is also in {where}: use it in only one service{way}"
                     )
                 service.has_twin = other.has_twin = True
@@ -185,7 +183,7 @@ def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: 
             continue
         needs = (each for service, member in its for each in _needs(member, service))
         inner = next((each.resource for each in needs if each.counterpart.claim not in cloned), None)
-        if inner and all(_are_apart(*pair) for pair in combinations(users, 2)):
+        if inner and all(_have_disjoint_domains(*pair) for pair in combinations(users, 2)):
             for service, member in its:
                 service.has_twin |= len(users) > 1
                 if member.counterpart.stays:
@@ -208,7 +206,7 @@ def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: 
     return cloned
 
 
-def _tell_of_overtaken(drbd: _Member, service: _Service, builder: ProposalBuilder) -> None:
+def _note_drbd_order(drbd: _Member, service: _Service, builder: ProposalBuilder) -> None:
     for each in service.members[: service.members.index(drbd)]:
         if (kind := each.resource.tag.name) != "drbd":
             text = f"DRBD now starts before the <{kind}> on line {each.resource.use.place.line}"
@@ -232,13 +230,13 @@ class _Clones:
             if element.get("type") == "controld":
                 self._locks = next((each.get("id", "") for each in element.iterancestors("clone")), "")
 
-    def take(self, member: _Member, service: _Service) -> bool:
+    def add_dependencies(self, member: _Member, service: _Service) -> bool:
         """Make a service depend on the clones that a member needs. Return whether the member itself became a clone."""
         found, kind = member.counterpart, member.resource.tag.name
         if kind == "drbd":
-            _tell_of_overtaken(member, service, self._builder)
+            _note_drbd_order(member, service, self._builder)
             clone = self._clone(member, "promotable=true promoted-max=1 clone-max=2 notify=true", " role=Unpromoted")
-            self._tie(service.id, clone, is_promoted=True)
+            self._add_dependency(service.id, clone, is_promoted=True)
             return True
         if found.claim in self._shared:
             if found.claim not in self._mounts:
@@ -248,14 +246,14 @@ class _Clones:
                 )
                 self._builder.note(Verdict.DIFFERS, member.resource.tag.place, text)
                 if kind == "clusterfs":
-                    self._tie(self._mounts[found.claim], self._lock_manager(member))
+                    self._add_dependency(self._mounts[found.claim], self._lock_manager(member))
             for each in _needs(member, service):
                 if outer := self._mounts.get(each.counterpart.claim):
-                    self._tie(self._mounts[found.claim], outer)
-            self._tie(service.id, self._mounts[found.claim])
+                    self._add_dependency(self._mounts[found.claim], outer)
+            self._add_dependency(service.id, self._mounts[found.claim])
             return True
         if kind == "clusterfs":
-            self._tie(service.id, self._lock_manager(member))
+            self._add_dependency(service.id, self._lock_manager(member))
         return False
 
     def _clone(self, member: _Member, meta: str, role: str = "") -> str:
@@ -297,7 +295,7 @@ class _Clones:
             self._builder.note(Verdict.TO_DO, member.resource.tag.place, text)
         return self._locks
 
-    def _tie(self, then: str, clone: str, is_promoted: bool = False) -> None:
+    def _add_dependency(self, then: str, clone: str, is_promoted: bool = False) -> None:
         if (then, clone) in self._ties:
             return
         self._ties.add((then, clone))
@@ -314,7 +312,7 @@ def _primitive(member: _Member, recovery: Recovery, builder: ProposalBuilder, ro
 
 def _write(service: _Service, clones: _Clones, node_count: int, builder: ProposalBuilder) -> None:
     root = service.root
-    members = [member for member in service.members if not clones.take(member, service)]
+    members = [member for member in service.members if not clones.add_dependencies(member, service)]
     if not any(member.resource.head is root for member in members):
         # The service's main group needs at least one member to carry its name and location.
         members.insert(0, _Member(root, Counterpart("ocf:pacekeeper:Dummy", {}, "", timeout_s=20)))
@@ -332,7 +330,7 @@ def _write(service: _Service, clones: _Clones, node_count: int, builder: Proposa
         )
     ids = {head: service.id if head is root else builder.new_id(service.id, its[0].id) for head, its in units.items()}
     for head, its in units.items():
-        recovery = recovery_of(head, root, service.domain.takes_back(node_count), builder)
+        recovery = recovery_of(head, root, service.domain.causes_failback(node_count), builder)
         values = {"resource-stickiness": str(STICKINESS), **recovery.meta, "allow-migrate": "true" * is_guest}
         meta = pairs("meta", values | {"target-role": "Stopped" * (service.is_stopped and head is root)})
         builder.lines += [_primitive(member, recovery, builder, meta=meta * is_guest) for member in its]
@@ -377,12 +375,12 @@ def _dependency(service: _Service) -> str:
     return name if ":" in name else f"service:{name}"
 
 
-def _refuse_circles(services: dict[str, _Service]) -> None:
+def _reject_cycles(services: dict[str, _Service]) -> None:
     try:
         TopologicalSorter({name: [_dependency(service)] for name, service in services.items()}).prepare()
     except CycleError as error:
         circle = error.args[1][:-1]
-        raise services[circle[0]].root.tag.refusal(
+        raise services[circle[0]].root.tag.error(
             f"depend: there is a dependency loop between {', '.join(circle)}"
         ) from None
 
@@ -394,7 +392,7 @@ def _depend(service: _Service, services: dict[str, _Service], builder: ProposalB
         return
     first = services.get(_dependency(service))
     if first is None or first is service:
-        raise tag.refusal(f'depend="{name}": expected service:NAME or vm:NAME of another service in this file')
+        raise tag.error(f'depend="{name}": expected service:NAME or vm:NAME of another service in this file')
     kind = "Mandatory" if is_hard else "Optional"
     builder.lines.append(f"order {builder.new_id(service.id, 'after', first.id)} {kind}: {first.id} {service.id}")
     if not is_hard:
@@ -409,7 +407,7 @@ def _exclude(services: list[_Service], builder: ProposalBuilder) -> None:
     exclusive = [service for service in services if service.root.tag.flag("exclusive")]
     if len(exclusive) * len(services) > _MOST_EXCLUSIONS:
         text = f"{len(exclusive)} exclusive services of {len(services)} need more than {_MOST_EXCLUSIONS} constraints"
-        raise exclusive[0].root.tag.refusal(text)
+        raise exclusive[0].root.tag.error(text)
     others = {service.id: service for service in services}
     for service in reversed(exclusive):
         del others[service.id]

@@ -63,7 +63,7 @@ def definitions_in(manager: Tag) -> Definitions:
         for tag in section.children:
             name = tag.values.get(_key_of(tag), "").strip()
             if name and (first := found.setdefault((tag.name, name), tag)) is not tag:
-                raise tag.refusal(f"the name '{name}' is already used on line {first.place.line}")
+                raise tag.error(f"the name '{name}' is already used on line {first.place.line}")
     return found
 
 
@@ -76,7 +76,7 @@ def in_start_order(use: Tag, definitions: Definitions, parent: Resource | None =
     tag = use
     if reference := use.text("ref").strip():
         if (use.name, reference) not in definitions:
-            raise use.refusal(f'ref="{reference}": <resources> has no such <{use.name}>')
+            raise use.error(f'ref="{reference}": <resources> has no such <{use.name}>')
         tag = definitions[use.name, reference]
         tag.is_named = True
     resource = Resource(use, tag, parent)

@@ -12,12 +12,12 @@ from manage.ground.text_files import is_xml
 from manage.importing.keepalived import notify
 from manage.importing.keepalived.keywords import NO_VRRP
 from manage.importing.keepalived.machines import settings_by_node
-from manage.importing.keepalived.objects import Objects, listed
+from manage.importing.keepalived.objects import ResourceBuilder, listed
 from manage.importing.keepalived.placement import Placement
 from manage.importing.keepalived.resources import members
 from manage.importing.keepalived.services import Service, services
 from manage.importing.keepalived.virtual_servers import VirtualServers
-from manage.importing.proposal import NotImported, Place, Proposal, Remark, Source, Verdict
+from manage.importing.proposal import NotImported, Place, PreviewNote, Proposal, Source, Verdict
 
 _TYPICAL = re.compile(
     rb"\b(vrrp_(instance|script|sync_group)|virtual_server|global_defs)\b|(?m:^[ \t]*include[rmwba]?[ \t])"
@@ -31,16 +31,16 @@ def recognises(data: bytes) -> bool:
 
 def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     """Convert the nodes' keepalived.conf files to one import proposal. Raises NotImported."""
-    remarks: list[Remark] = []
+    remarks: list[PreviewNote] = []
     machines = settings_by_node(sources, copy.member_names(), remarks)
     found = services(machines, remarks)
     _refuse_known_addresses(found, copy)
-    objects = Objects(copy, remarks)
+    objects = ResourceBuilder(copy, remarks)
     placement = Placement(found, objects)
     servers = VirtualServers(machines, found, objects)
     for service in found:
         _add(service, placement, servers, objects)
-    servers.everywhere()
+    servers.add_shared_clone()
     if not objects.lines:
         hints = [(each.place, each.text) for each in objects.remarks if each.place and each.verdict is Verdict.TO_DO]
         raise NotImported((Place(sources[0].name), "the file has neither a vrrp_instance nor a virtual_server"), *hints)
@@ -54,11 +54,11 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
         objects.require(
             node, "! systemctl --quiet is-enabled keepalived || ! test -s /etc/keepalived/keepalived.conf", text
         )
-    _heed_fencing_and_quorum(copy, objects)
+    _handle_fencing_and_quorum(copy, objects)
     return objects.proposal()
 
 
-def _add(service: Service, placement: Placement, servers: VirtualServers, objects: Objects) -> None:
+def _add(service: Service, placement: Placement, servers: VirtualServers, objects: ResourceBuilder) -> None:
     group = objects.new_id(service.name, may_be_taken=not service.addresses)
     parts = members(service, objects)
     if notify.is_wanted(service) or not parts:
@@ -68,7 +68,7 @@ def _add(service: Service, placement: Placement, servers: VirtualServers, object
     parts += servers.member(service, group)
     stickiness = placement.stickiness(service, len(parts))
     objects.lines.append(f"group {group} {' '.join(parts)} meta resource-stickiness={stickiness}")
-    names = listed(instance.name for instance in service.on(service.nodes[0]))
+    names = listed(instance.name for instance in service.instances_on(service.nodes[0]))
     what = listed(service.addresses) if service.addresses else "no address"
     objects.note(
         Verdict.SAME,
@@ -76,7 +76,9 @@ def _add(service: Service, placement: Placement, servers: VirtualServers, object
         f"{names}: imported as the group {group}, which runs on one node at a time with {what}",
     )
     objects.note(Verdict.DIFFERS, None, NO_VRRP)
-    for instance in (each for node in service.nodes for each in service.on(node) if each.peers >= len(service.nodes)):
+    for instance in (
+        each for node in service.nodes for each in service.instances_on(node) if each.peers >= len(service.nodes)
+    ):
         text = (
             f"{instance.name} has more peers than nodes in the cluster: stop keepalived on the other "
             "peers, or they will also claim the virtual IPs"
@@ -93,7 +95,7 @@ def _refuse_known_addresses(found: Sequence[Service], copy: WorkingCopy) -> None
             f"the resource {known[address.ip]} already uses {address.ip}; this file may have been imported before",
         )
         for service in found
-        for instance in service.on(service.nodes[0])
+        for instance in service.instances_on(service.nodes[0])
         for address in instance.addresses
         if address.ip in known
     ]
@@ -101,7 +103,7 @@ def _refuse_known_addresses(found: Sequence[Service], copy: WorkingCopy) -> None
         raise NotImported(*twice)
 
 
-def _heed_fencing_and_quorum(copy: WorkingCopy, objects: Objects) -> None:
+def _handle_fencing_and_quorum(copy: WorkingCopy, objects: ResourceBuilder) -> None:
     options, there = cluster_options(copy.document), resources(copy.document)
     if not options.stonith_enabled:
         text = "fencing is disabled, so a virtual IP can be active on both sides of a network partition (split brain)"

@@ -6,13 +6,13 @@ import re
 
 from manage.ground.errors import did_you_mean
 from manage.importing.keepalived.statements import Statement
-from manage.importing.proposal import Remark, Verdict
+from manage.importing.proposal import PreviewNote, Verdict
 
 NO_VRRP = (
     "VRRP is not used, so a VRRP router cannot be a peer. Nodes exchange heartbeats over the cluster's "
     "own authenticated links, and detect a failure after deadtime (see 'crm cluster timing')"
 )
-_SAID = (
+_NOTES = (
     (
         r"authentication|advert_int|(vrrp_)?version|(unicast|mcast)_\w+|vrrp_mcast_group[46]|(vrrp_)?check_unicast_src"
         r"|old_unicast_checksum|(vrrp_)?(down_timer_adverts|lower_prio_no_advert|higher_prio_send_advert)|native_ipv6"
@@ -66,7 +66,7 @@ _SAID = (
         "{word} is not run: convert it to a systemd unit that is ordered before heartbeat.service",
     ),
 )
-_IDLE = re.compile(
+_IGNORED = re.compile(
     r"accept|preempt|debug|promote_secondaries|linkbeat_\w+|router_id|lvs_id|enable_script_security|umask|instance"
     r"|max_auto_priority|min_auto_priority_delay|(vrrp|checker|bfd)_(priority|no_swap|cpu_affinity|rt_priority)"
     r"|(vrrp|checker|bfd)_(rlimit_rt?time|process_name)|(lvs_)?process_names?|\w+_rcv_bufs(_force)?|vrrp_rx_bufs_\w+"
@@ -84,13 +84,13 @@ FOR_THE_CHECKER = re.compile(
 """The global_defs keywords that are passed on to keepalived's IPVS health checker."""
 
 
-def remarks_on(statement: Statement, known: tuple[str, ...]) -> list[Remark]:
+def notes_for(statement: Statement, known: tuple[str, ...]) -> list[PreviewNote]:
     """Return the preview notes for a statement that is not converted. `known` lists its block's keywords."""
     word = statement.keyword
-    for pattern, verdict, text in _SAID:
+    for pattern, verdict, text in _NOTES:
         if re.fullmatch(pattern, word):
-            return [Remark(verdict, statement.place, text.format(word=word))]
-    if _IDLE.fullmatch(word):
+            return [PreviewNote(verdict, statement.place, text.format(word=word))]
+    if _IGNORED.fullmatch(word):
         return []
     text = f"keepalived 2.2 does not recognise '{word}' here{did_you_mean(word, known)}"
-    return [Remark(Verdict.NO_COUNTERPART, statement.place, text)]
+    return [PreviewNote(Verdict.NO_COUNTERPART, statement.place, text)]

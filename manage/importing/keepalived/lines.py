@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from manage.ground.failure import Failure
 from manage.ground.packing import read_file
-from manage.importing.proposal import NotImported, Place, Remark, Source, Verdict
+from manage.importing.proposal import NotImported, Place, PreviewNote, Source, Verdict
 
 HOME = "/etc/keepalived"
 LINES_MAX = 100_000
@@ -48,7 +48,7 @@ class Line(Struct, frozen=True):
 class Reader:
     """Preprocesses a keepalived.conf for one config-id. `ids` collects the IDs seen in `@` conditions."""
 
-    def __init__(self, source: Source, config_id: str, remarks: list[Remark]) -> None:
+    def __init__(self, source: Source, config_id: str, remarks: list[PreviewNote]) -> None:
         self.ids: dict[str, None] = {}
         self._source = source
         self._id = config_id
@@ -75,7 +75,7 @@ class Reader:
             yield from self._line(place, "\n".join(parts), depth)
 
     def _code(self, place: Place, line: str) -> str:
-        self._spend(place, 0)
+        self._check_limits(place, 0)
         if len(line) > LINE_LETTERS_MAX:
             raise NotImported((place, f"the line has more than {LINE_LETTERS_MAX} characters"))
         found = _CODE.match(_PASSWORD.sub("auth_pass", line))  # The unused password may contain any character.
@@ -87,7 +87,7 @@ class Reader:
                 raise NotImported((place, cause))
         return code
 
-    def _spend(self, place: Place, depth: int) -> None:
+    def _check_limits(self, place: Place, depth: int) -> None:
         self._count += 1
         if self._count > 2 * LINES_MAX:  # Each line is counted twice: when read and when expanded.
             raise NotImported((place, f"the configuration has more than {LINES_MAX} lines"))
@@ -101,7 +101,7 @@ class Reader:
             )
 
     def _line(self, place: Place, text: str, depth: int) -> Iterator[Line]:
-        self._spend(place, depth)
+        self._check_limits(place, depth)
         if found := _CONDITION.match(text):
             self.ids[found[2]] = None
             if (found[2] == self._id) != bool(found[1]):
@@ -109,10 +109,10 @@ class Reader:
         elif found := _DEFINITION.fullmatch(text):
             self._values[found[1]] = found[2].strip()
         elif (found := _REPETITION.match(text)) is not None:
-            for values in _rounds(place, found[1], self._filled(place, found[2])):
+            for values in _rounds(place, found[1], self._substitute(place, found[2])):
                 self._values |= values
                 yield from self._line(place, text[found.end() :], depth + 1)
-        elif (filled := self._filled(place, text)) != text:
+        elif (filled := self._substitute(place, text)) != text:
             for part in re.split(r"(?<!\\)\n", filled):
                 yield from self._line(place, part.strip(), depth + 1)
         elif found := _INCLUDE.fullmatch(text):
@@ -120,7 +120,7 @@ class Reader:
         elif text:
             yield Line(place, text)
 
-    def _filled(self, place: Place, text: str) -> str:
+    def _substitute(self, place: Place, text: str) -> str:
         """Substitute parameters once.
 
         The resulting lines are expanded in turn, since they may define more parameters.
@@ -128,7 +128,7 @@ class Reader:
 
         def value(found: re.Match[str]) -> str:
             name = found[1] or found[2]
-            return self._on_the_machine(place) if name == "_PWD" else self._values.get(name, found[0])
+            return self._original_directory(place) if name == "_PWD" else self._values.get(name, found[0])
 
         filled = _USE.sub(value, text)
         if any(len(line) > LINE_LETTERS_MAX for line in filled.split("\n")) or len(filled) > LINES_MAX:
@@ -137,7 +137,7 @@ class Reader:
             )
         return filled
 
-    def _on_the_machine(self, place: Place) -> str:
+    def _original_directory(self, place: Place) -> str:
         """Return a file's directory on its original node.
 
         Files outside /etc are assumed to be copies of /etc/keepalived.
@@ -159,13 +159,13 @@ class Reader:
                 f"no file matches {path}: if the node has such files, copy its whole directory and import "
                 "from that copy"
             )
-            self._remarks.append(Remark(Verdict.TO_DO, place, text))
+            self._remarks.append(PreviewNote(Verdict.TO_DO, place, text))
         elif self._is_copy and os.path.isabs(pattern) and not pattern.startswith(f"{HOME}/"):
             text = (
                 f"{pattern} was read from this machine: if another node's version differs, copy that file "
                 "here and change this include to its path"
             )
-            self._remarks.append(Remark(Verdict.TO_DO, place, text))
+            self._remarks.append(PreviewNote(Verdict.TO_DO, place, text))
         for name in names:
             try:
                 data = read_file(name)

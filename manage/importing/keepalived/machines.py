@@ -10,13 +10,15 @@ from manage.ground.errors import did_you_mean
 from manage.importing.keepalived.lines import Reader
 from manage.importing.keepalived.settings import Settings
 from manage.importing.keepalived.statements import parse
-from manage.importing.proposal import NotImported, Place, Remark, Source, Verdict
+from manage.importing.proposal import NotImported, Place, PreviewNote, Source, Verdict
 
 ANY_NODE = ""
 """The placeholder node name for a configuration that has no nodes yet."""
 
 
-def settings_by_node(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Remark]) -> dict[str, Settings]:
+def settings_by_node(
+    sources: Sequence[Source], nodes: Sequence[str], remarks: list[PreviewNote]
+) -> dict[str, Settings]:
     """Return each node's keepalived settings. Raises NotImported.
 
     A single file applies to all nodes. With several files, a node without one is assumed not to have run keepalived.
@@ -36,11 +38,11 @@ def settings_by_node(sources: Sequence[Source], nodes: Sequence[str], remarks: l
     ids = _ids(source, nodes, remarks)
     found = {node: _read(source, ids[node], remarks) for node in nodes if node in ids}
     if len(found) > 1 and not _named_ids(source):
-        _suppose_others(found, owner, source, remarks)
+        _derive_other_priorities(found, owner, source, remarks)
     return found
 
 
-def _read(source: Source, config_id: str, remarks: list[Remark]) -> Settings:
+def _read(source: Source, config_id: str, remarks: list[PreviewNote]) -> Settings:
     return Settings(parse(Reader(source, config_id, remarks).lines()), remarks)
 
 
@@ -49,7 +51,7 @@ def short_name(node: str) -> str:
     return node.partition(".")[0]
 
 
-def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Remark]) -> dict[str, Source]:
+def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[PreviewNote]) -> dict[str, Source]:
     """Assign files to nodes by `NODE=FILE`, then by a node name in the path or router_id, and finally by order."""
     owners: dict[str, Source] = {}
     for source in (each for each in sources if each.node):
@@ -74,7 +76,7 @@ def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Remar
     if len(sources) > 1:
         whose = ", ".join(f"{source.name} belongs to {node}" for node, source in owners.items())
         guess = ". This is a guess; if it is wrong, specify the files as NODE=FILE" if left else ""
-        remarks.append(Remark(Verdict.TO_DO if left else Verdict.SAME, None, whose + guess))
+        remarks.append(PreviewNote(Verdict.TO_DO if left else Verdict.SAME, None, whose + guess))
     return {node: owners[node] for node in nodes if node in owners}
 
 
@@ -95,7 +97,7 @@ def _named_ids(source: Source) -> list[str]:
     return list(reader.ids)
 
 
-def _ids(source: Source, nodes: Sequence[str], remarks: list[Remark]) -> dict[str, str]:
+def _ids(source: Source, nodes: Sequence[str], remarks: list[PreviewNote]) -> dict[str, str]:
     """Return each node's config-id: its name, or an ID from the `@` conditions if they match no node
     (keepalived -i).
     """
@@ -108,12 +110,14 @@ def _ids(source: Source, nodes: Sequence[str], remarks: list[Remark]) -> dict[st
     ids = dict(zip(nodes, [*named, *map(short_name, nodes[len(named) :])], strict=True))
     whose = ", ".join(f"@{name} is assumed to mean {node}" for node, name in zip(nodes, named, strict=False))
     remarks.append(
-        Remark(Verdict.TO_DO, Place(source.name), f"{whose}; if this is wrong, use the node names after the @")
+        PreviewNote(Verdict.TO_DO, Place(source.name), f"{whose}; if this is wrong, use the node names after the @")
     )
     return ids
 
 
-def _suppose_others(found: dict[str, Settings], owner: str, source: Source, remarks: list[Remark]) -> None:
+def _derive_other_priorities(
+    found: dict[str, Settings], owner: str, source: Source, remarks: list[PreviewNote]
+) -> None:
     if not found[owner].instances:
         return
     for node, settings in found.items():
@@ -124,4 +128,4 @@ def _suppose_others(found: dict[str, Settings], owner: str, source: Source, rema
         "priority of MASTER instances reduced by 1. To use their real priorities, specify all files: "
         "NODE=FILE NODE=FILE"
     )
-    remarks.append(Remark(Verdict.TO_DO, Place(source.name), text))
+    remarks.append(PreviewNote(Verdict.TO_DO, Place(source.name), text))

@@ -37,7 +37,7 @@ def interface(statement: Statement, word: str) -> str:
     """Validate an interface name and return it without its alias suffix. Raises NotImported."""
     name = word.partition(":")[0]
     if not _INTERFACE.fullmatch(name):
-        raise statement.wrong("the name of a network interface")
+        raise statement.error("the name of a network interface")
     return name
 
 
@@ -47,30 +47,30 @@ def address(statement: Statement) -> Address:
     try:
         found = ipaddress.ip_interface(first)
     except ValueError:
-        raise statement.wrong("an address such as 192.0.2.10/24") from None
+        raise statement.error("an address such as 192.0.2.10/24") from None
     if found.ip.is_unspecified or not found.network.prefixlen or "%" in first:
-        raise statement.wrong("a host address with a prefix length of at least 1")
+        raise statement.error("a host address with a prefix length of at least 1")
     options: dict[str, str] = {}
     rest = iter(words)
     for word in rest:
         if word not in (*_WITH_VALUE, *_FLAGS):
-            raise statement.wrong(
+            raise statement.error(
                 f"one address per line, and an option such as dev, label or scope instead of '{word}'"
             )
         options[word] = next(rest, "") if word in _WITH_VALUE else ""
         if word in _WITH_VALUE and not options[word]:
-            raise statement.wrong(f"a value after {word}")
+            raise statement.error(f"a value after {word}")
     if "dev" in options:
         options["dev"] = interface(statement, options["dev"])
     return Address(statement.place, str(found.ip), found.network.prefixlen, options)
 
 
-def _own_words_left_out(statement: Statement) -> list[str]:
+def _without_tracking_options(statement: Statement) -> list[str]:
     words = [word for word in statement.words if word != "no_track"]
     if "track_group" in words:
         del words[words.index("track_group") : words.index("track_group") + 2]
     if not words or any(re.search(r"[\s;$]", word) or not word for word in words):
-        raise statement.wrong("arguments in the syntax of ip(8)")
+        raise statement.error("arguments in the syntax of ip(8)")
     return words
 
 
@@ -78,12 +78,12 @@ def _network(statement: Statement, word: str) -> str:
     try:
         return _DEFAULTS.get(word) or str(ipaddress.ip_network(word, strict=False))
     except ValueError:
-        raise statement.wrong(f"a network such as 192.0.2.0/24 instead of '{word}'") from None
+        raise statement.error(f"a network such as 192.0.2.0/24 instead of '{word}'") from None
 
 
 def route(statement: Statement) -> str:
     """Convert a route for the `routing` agent, normalising `gw`, `or` and the position of the destination."""
-    words = _own_words_left_out(statement)
+    words = _without_tracking_options(statement)
     begin = [word for word in (*_VERBS, "inet6") if word in words]
     rest = iter(word for word in words if word not in (*_VERBS, "inet", "inet6"))
     target: list[str] = []
@@ -102,15 +102,15 @@ def route(statement: Statement) -> str:
         else:
             options += ["via" if word == "gw" else word, next(rest, "")]
     if not destination or not all((*options, *others)) or (others and "via" not in options[:-1]):
-        raise statement.wrong("a route such as 192.0.2.0/24 via 198.51.100.1 dev eth0")
+        raise statement.error("a route such as 192.0.2.0/24 via 198.51.100.1 dev eth0")
     if others:
-        others.insert(0, _taken(options, "via"))
-        device = ["dev", _taken(options, "dev")] if "dev" in options[:-1] else []
+        others.insert(0, _pop_option(options, "via"))
+        device = ["dev", _pop_option(options, "dev")] if "dev" in options[:-1] else []
         options += [word for gateway in others for word in ("nexthop", "via", gateway, *device)]
     return " ".join([*begin, *target, destination, *options])
 
 
-def _taken(words: list[str], keyword: str) -> str:
+def _pop_option(words: list[str], keyword: str) -> str:
     at = words.index(keyword)
     del words[at]
     return words.pop(at)
@@ -118,7 +118,7 @@ def _taken(words: list[str], keyword: str) -> str:
 
 def rule(statement: Statement) -> str:
     """Convert a routing rule to the syntax of the `routing` agent."""
-    words = [{"ip_proto": "ipproto"}.get(word, word) for word in _own_words_left_out(statement) if word != "inet"]
+    words = [{"ip_proto": "ipproto"}.get(word, word) for word in _without_tracking_options(statement) if word != "inet"]
     for keyword, value in zip(words, [*words[1:], ""], strict=True):
         if keyword in ("from", "to"):
             _network(statement, value)

@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 
 from manage.importing.keepalived.lines import HOME
 from manage.importing.keepalived.machines import short_name
-from manage.importing.keepalived.objects import Objects, operations
+from manage.importing.keepalived.objects import ResourceBuilder, operations
 from manage.importing.keepalived.placement import Placement
-from manage.importing.keepalived.scripts import AS_A_NOTICE, require_script
+from manage.importing.keepalived.scripts import NOTIFY_SCRIPT_ADVICE, require_script
 from manage.importing.keepalived.services import Service
 from manage.importing.keepalived.settings import Command
 from manage.importing.proposal import Verdict
@@ -50,13 +50,13 @@ def is_wanted(service: Service) -> bool:
     return any(scripts for node in service.nodes for _, _, scripts in _scripts(service, node))
 
 
-def marker(service: Service, group: str, objects: Objects) -> str:
+def marker(service: Service, group: str, objects: ResourceBuilder) -> str:
     """Add a Dummy resource whose state file shows that the node has all the service's addresses. Return its ID."""
     parameters = {node: {"state": _marker(group)} for node in service.nodes}
     return objects.primitive(f"master-{group}", "Dummy", parameters, operations(10))
 
 
-def alert(service: Service, group: str, members: Sequence[str], placement: Placement, objects: Objects) -> None:
+def alert(service: Service, group: str, members: Sequence[str], placement: Placement, objects: ResourceBuilder) -> None:
     """Add the alert, its program and its sudoers file. `members` lists the group members up to the marker."""
     path = f"{HOME}/notify-{group}"
     objects.lines.append(f"alert {objects.new_id(f'notify-{group}')} {path} meta timeout=300s select resources")
@@ -81,7 +81,9 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
     for node in service.nodes:
         objects.require(node, f"command -v sudo && id {_USER}", f"notify scripts need sudo and the user {_USER}")
         for command in (command for _, _, scripts in _scripts(service, node) for command in scripts.values()):
-            require_script(node, command.place, command.words, "".join(command.account[:1]), AS_A_NOTICE, objects)
+            require_script(
+                node, command.place, command.words, "".join(command.account[:1]), NOTIFY_SCRIPT_ADVICE, objects
+            )
             text = "an alert runs the notify scripts through sudo, with the same arguments and user as before"
             objects.note(Verdict.SAME, command.place, text)
     text = (
@@ -98,7 +100,7 @@ def _marker(group: str) -> str:
 
 def _scripts(service: Service, node: str) -> list[tuple[tuple[str, str], int, dict[str, Command]]]:
     """Return the (type, name), priority and notify scripts of each of a service's instances and its sync group."""
-    found = [(("INSTANCE", each.name), each.priority, each.notify) for each in service.on(node)]
+    found = [(("INSTANCE", each.name), each.priority, each.notify) for each in service.instances_on(node)]
     group = service.groups.get(node)
     return found + ([(("GROUP", group.name), 0, group.notify)] if group else [])
 

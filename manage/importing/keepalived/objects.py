@@ -7,17 +7,17 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from manage.configuration.working_copy import WorkingCopy
 from manage.importing.builder import ProposalBuilder, format_pairs
-from manage.importing.proposal import Remark
+from manage.importing.proposal import PreviewNote
 from manage.language.words import quote
 
 _RETRY = "failure-timeout=60s"
 """Without an expiry, one timed-out start of a check would permanently ban all virtual IPs from its node."""
 
 
-class Objects(ProposalBuilder):
+class ResourceBuilder(ProposalBuilder):
     """A proposal builder that also writes primitives with per-node parameters, and their clones."""
 
-    def __init__(self, copy: WorkingCopy, remarks: Iterable[Remark]) -> None:
+    def __init__(self, copy: WorkingCopy, remarks: Iterable[PreviewNote]) -> None:
         existing = (str(each.get("id")) for each in copy.root.iter() if each.get("id"))
         super().__init__(_to_id, (*existing, *copy.all_node_names()))
         self.remarks += remarks

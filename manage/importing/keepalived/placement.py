@@ -13,9 +13,9 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from manage.importing.keepalived.objects import Objects, listed, operations
+from manage.importing.keepalived.objects import ResourceBuilder, listed, operations
 from manage.importing.keepalived.resources import own_interfaces, require_interface
-from manage.importing.keepalived.scripts import AS_A_CHECK, require_script
+from manage.importing.keepalived.scripts import CHECK_SCRIPT_ADVICE, require_script
 from manage.importing.keepalived.services import Service
 from manage.importing.keepalived.settings import OWNER, Check, Tracked, link_of
 from manage.importing.proposal import NotImported, Verdict
@@ -35,7 +35,7 @@ _Key = tuple[str, str, int]
 class Placement:
     """Generates the placement constraints of all services, which share the clones that run tracked checks."""
 
-    def __init__(self, services: Sequence[Service], objects: Objects) -> None:
+    def __init__(self, services: Sequence[Service], objects: ResourceBuilder) -> None:
         self._objects = objects
         self._scale = SCALE if all(len(each.addresses) < SCALE // 2 for each in services) else SCALE * 10
         self._shares_ties = sum(any(_ranks(each).values()) for each in services) > 1
@@ -47,7 +47,7 @@ class Placement:
             (node, name): (one.name, parameters["nic"])
             for each in services
             for node in each.nodes
-            for one in each.on(node)
+            for one in each.instances_on(node)
             for name, parameters in own_interfaces(one).items()
         }
         """The owning instance and base interface of each VMAC interface, by node and interface name."""
@@ -74,7 +74,7 @@ class Placement:
         A sync group uses the first weight given for a check, and requires every check that any instance requires.
         """
         found: dict[tuple[_Key, bool], Tracked] = {}
-        for instance in service.on(node):
+        for instance in service.instances_on(node):
             for each in instance.tracked:
                 check = each.check
                 if check.kind == "interface" and (node, check.name) in self._made:
@@ -103,7 +103,7 @@ class Placement:
         for node, check in by_node.items():
             if kind == "script":
                 words, user = shlex.split(check.parameters["script"]), check.parameters.get("user", "")
-                require_script(node, check.place, words, user, AS_A_CHECK, objects)
+                require_script(node, check.place, words, user, CHECK_SCRIPT_ADVICE, objects)
             elif kind == "interface":
                 require_interface(node, name, objects)
             elif kind in ("process", "file"):
@@ -140,7 +140,7 @@ class Placement:
         worst = 0
         for (key, weight, reverse), by_node in uses.items():
             rules = list(self._rules(key, weight, reverse))
-            rules += self._giving_way(service, key, by_node, self.stickiness(service, members) * members)
+            rules += self._preemption_rules(service, key, by_node, self.stickiness(service, members) * members)
             worst += sum({int(score) for score, _ in rules if re.fullmatch(r"-\d+", score)})
             worst += -253 * self._scale if weight and key[0] == "file" else 0
             if len(by_node) < len(service.nodes):
@@ -151,7 +151,7 @@ class Placement:
             objects.lines.append(
                 f"location {name} {group} " + " ".join(f"rule {score}: {test}" for score, test in rules)
             )
-            self._tell(service, by_node)
+            self._note_tracking(service, by_node)
         if worst + least < 0:  # A negative total would ban the node, which a VRRP weight never does.
             objects.lines.append(
                 f"location {objects.new_id(f'{group}-anywhere')} {group} rule {-worst}: defined #uname"
@@ -179,7 +179,7 @@ class Placement:
             yield from [(score, f"not_defined {name}")] if int(score) < 0 else []
             yield score, f"{name} eq {int(weight > 0)}"
 
-    def _giving_way(
+    def _preemption_rules(
         self, service: Service, key: _Key, by_node: dict[str, Tracked], stays: int
     ) -> list[tuple[str, str]]:
         """Return a rule that cancels stickiness when a failed check drops a nopreempt node below a preempting node."""
@@ -195,11 +195,11 @@ class Placement:
     def _prefer(self, service: Service, group: str) -> int:
         """Add location constraints for the nodes' priorities, and return the lowest score."""
         objects = self._objects
-        priorities = {node: service.on(node)[0].priority for node in service.nodes}
+        priorities = {node: service.instances_on(node)[0].priority for node in service.nodes}
         least, delay_s = min(priorities.values()), _delay_s(service)
         for node, written in priorities.items() if len(set(priorities.values())) > 1 else ():
             name = objects.new_id(f"{group}-on-{node}")
-            priority = _of_owner(service) if written == OWNER else written
+            priority = _owner_priority(service) if written == OWNER else written
             if delay_s and priority > least:
                 waited = f"{self._attributes['delay', str(delay_s), 1]} eq 1"
                 here = f"#uname eq {quote(node)}"
@@ -212,10 +212,10 @@ class Placement:
         for node, rank in _ranks(service).items():
             if rank and self._shares_ties:
                 objects.lines.append(f"location {objects.new_id(f'{group}-tie-{node}')} {group} {rank}: {quote(node)}")
-        _tell_order(service, priorities, objects)
+        _note_priorities(service, priorities, objects)
         return least * self._scale if len(set(priorities.values())) > 1 else 0
 
-    def _tell(self, service: Service, by_node: dict[str, Tracked]) -> None:
+    def _note_tracking(self, service: Service, by_node: dict[str, Tracked]) -> None:
         for node, each in by_node.items():
             check = each.check
             what = f"the link of {check.name}" if check.kind == "interface" else f"the {check.kind} {check.name}"
@@ -231,7 +231,7 @@ class Placement:
             else:
                 text = f"{what} adjusts the priority of {service.name} with weight {each.weight}"
             self._objects.note(Verdict.SAME, each.place, text)
-            if each.weight and not 1 <= service.on(node)[0].priority + each.weight < OWNER:
+            if each.weight and not 1 <= service.instances_on(node)[0].priority + each.weight < OWNER:
                 self._objects.note(
                     Verdict.DIFFERS, each.place, "the sum of priority and weights is not limited to the range 1 to 254"
                 )
@@ -246,7 +246,7 @@ def _joined(rules: list[tuple[str, str]]) -> list[tuple[str, str]]:
 
 def _effective(service: Service, node: str) -> int:
     """Return a node's effective priority for a service while all checks are healthy."""
-    first = service.on(node)[0]
+    first = service.instances_on(node)[0]
     weights = [
         -(each.weight or 0) if each.reverse else each.weight or 0 for each in first.tracked if each.check.kind != "file"
     ]
@@ -260,10 +260,10 @@ def _ranks(service: Service) -> dict[str, int]:
 
 
 def _is_owner(service: Service, node: str) -> bool:
-    return service.on(node)[0].priority == OWNER
+    return service.instances_on(node)[0].priority == OWNER
 
 
-def _of_owner(service: Service) -> int:
+def _owner_priority(service: Service) -> int:
     """Return a priority for the address owner that no other node can reach through weights, as in keepalived."""
     return max([OWNER, *(_effective(service, node) + 1 for node in service.nodes if not _is_owner(service, node))])
 
@@ -276,7 +276,7 @@ def _best(service: Service) -> str:
 
 
 def _preempts(service: Service, node: str) -> bool:
-    return all(instance.preempts for instance in service.on(node))
+    return all(instance.preempts for instance in service.instances_on(node))
 
 
 def _stays(service: Service) -> bool:
@@ -285,9 +285,9 @@ def _stays(service: Service) -> bool:
 
 
 def _delay_s(service: Service) -> int:
-    if _stays(service) or len({service.on(node)[0].priority for node in service.nodes}) == 1:
+    if _stays(service) or len({service.instances_on(node)[0].priority for node in service.nodes}) == 1:
         return 0
-    return math.ceil(max(instance.preempt_delay_s for instance in service.on(_best(service))))
+    return math.ceil(max(instance.preempt_delay_s for instance in service.instances_on(_best(service))))
 
 
 def _delay(service: Service, delay_s: int) -> Check:
@@ -295,8 +295,8 @@ def _delay(service: Service, delay_s: int) -> Check:
     return Check(service.first.place, "delay", str(delay_s), parameters)
 
 
-def _tell_order(service: Service, priorities: dict[str, int], objects: Objects) -> None:
-    best = service.on(_best(service))[0]
+def _note_priorities(service: Service, priorities: dict[str, int], objects: ResourceBuilder) -> None:
+    best = service.instances_on(_best(service))[0]
     order = sorted(priorities, key=lambda node: -priorities[node])
     if len(set(priorities.values())) > 1:
         back = (
@@ -323,7 +323,7 @@ def _tell_order(service: Service, priorities: dict[str, int], objects: Objects) 
             else ""
         )
         objects.note(Verdict.DIFFERS, best.place, text + more)
-    for instance in (each for node in service.nodes for each in service.on(node) if each.preempt_delay_s):
+    for instance in (each for node in service.nodes for each in service.instances_on(node) if each.preempt_delay_s):
         text = "preempt_delay is measured from the time a node joins the cluster, not from the end of each fault. "
         objects.note(
             Verdict.DIFFERS,

@@ -5,9 +5,9 @@ from __future__ import annotations
 import shlex
 
 from manage.importing.keepalived.network import Address
-from manage.importing.keepalived.objects import Objects, operations
+from manage.importing.keepalived.objects import ResourceBuilder, operations
 from manage.importing.keepalived.services import Router, Service
-from manage.importing.keepalived.settings import Instance, hardware_address
+from manage.importing.keepalived.settings import Instance, virtual_mac
 from manage.importing.proposal import NotImported, Verdict
 
 _MONITOR_S = 5
@@ -15,7 +15,7 @@ _LABEL_LETTERS = 15
 _LEFT_OUT = ("peer", "home", "mngtmpaddr", "autojoin", "scope")
 
 
-def members(service: Service, objects: Objects) -> list[str]:
+def members(service: Service, objects: ResourceBuilder) -> list[str]:
     """Add a service's network resources and return their IDs in start order."""
     found = [name for router in service.routers for name in _vmacs(router, objects)]
     for router in service.routers:
@@ -23,7 +23,7 @@ def members(service: Service, objects: Objects) -> list[str]:
         for ip in next(iter(by_ip.values())):
             by_node = {node: _parameters(node, router[node], by_ip[node][ip], objects) for node in router}
             found.append(objects.primitive(f"ip-{ip}", "IPaddr2", by_node, operations(_MONITOR_S)))
-    routing = {node: _routing(service.on(node), objects) for node in service.nodes}
+    routing = {node: _routing(service.instances_on(node), objects) for node in service.nodes}
     if any(routing.values()):
         found.append(objects.primitive(f"routing-{service.name}", "routing", routing, operations(_MONITOR_S)))
     return found
@@ -36,17 +36,17 @@ def own_interfaces(instance: Instance) -> dict[str, dict[str, str]]:
     return {each["name"]: each for each in (*own, *made) if each}
 
 
-def require_interface(node: str, name: str, objects: Objects) -> None:
+def require_interface(node: str, name: str, objects: ResourceBuilder) -> None:
     """Require an interface to exist on a node. This also catches many files assigned to the wrong node."""
     objects.require(node, f"test -e /sys/class/net/{shlex.quote(name)}", f"there is no interface {name}")
 
 
 def _vmac_for(instance: Instance, address: Address) -> dict[str, str]:
     """Return the parameters of an address's VMAC interface, or an empty dict if it uses an existing interface."""
-    nic, mac = address.options.get("dev", instance.interface), hardware_address(instance, address)
+    nic, mac = address.options.get("dev", instance.interface), virtual_mac(instance, address)
     is_apart = "use_vmac" in address.options
     if instance.vmac and nic in (instance.interface, instance.vmac[0]):
-        if not is_apart or mac == hardware_address(instance):
+        if not is_apart or mac == virtual_mac(instance):
             return {"nic": instance.interface, "name": instance.vmac[0], "mac": instance.vmac[1]}
         nic = instance.interface
     if not is_apart:
@@ -56,7 +56,7 @@ def _vmac_for(instance: Instance, address: Address) -> dict[str, str]:
     return {"nic": nic, "name": f"vrrp{6 if address.is_ipv6 else 4}.{instance.router_id}.{number}", "mac": mac}
 
 
-def _vmacs(router: Router, objects: Objects) -> list[str]:
+def _vmacs(router: Router, objects: ResourceBuilder) -> list[str]:
     by_node = {node: list(own_interfaces(instance).values()) for node, instance in router.items()}
     first = next(iter(router.values()))
     if len({len(each) for each in by_node.values()}) > 1:
@@ -78,7 +78,7 @@ def _vmacs(router: Router, objects: Objects) -> list[str]:
     return found
 
 
-def _parameters(node: str, instance: Instance, address: Address, objects: Objects) -> dict[str, str]:
+def _parameters(node: str, instance: Instance, address: Address, objects: ResourceBuilder) -> dict[str, str]:
     options = address.options
     vmac = _vmac_for(instance, address)
     below = vmac.get("nic") or options.get("dev", instance.interface)
@@ -112,7 +112,7 @@ def _parameters(node: str, instance: Instance, address: Address, objects: Object
     return found
 
 
-def _routing(instances: list[Instance], objects: Objects) -> dict[str, str]:
+def _routing(instances: list[Instance], objects: ResourceBuilder) -> dict[str, str]:
     for instance in instances:
         for word in ("virtual_routes", "virtual_rules"):
             if word in instance.places:

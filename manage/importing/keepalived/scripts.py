@@ -10,30 +10,30 @@ import re
 import shlex
 from collections.abc import Sequence
 
-from manage.importing.keepalived.objects import Objects
+from manage.importing.keepalived.objects import ResourceBuilder
 from manage.importing.proposal import NotImported, Place
 
 _SWITCHES = (
     "^[^#]*(((stop|kill[a-z]*|pidof)[^;|&#]*|start)[ \t]keepalived|keepalived([.]service)?[ \t]+(stop|start|restart))"
 )
 """Matches commands that start or stop keepalived. It must be valid for both grep -E and Python."""
-_LOOKS = re.compile(r"^(\S*sh -c ')?(\S*/)?(pidof|(killall|pkill) -0) ")
+_PROCESS_CHECK = re.compile(r"^(\S*sh -c ')?(\S*/)?(pidof|(killall|pkill) -0) ")
 _NAMED = re.compile(r"(^|[\s'])(/\S*bin/)?keepalived(\.service)?($|[\s';&|>])")
 _NAMESAKE = re.compile(r"\s(-[uUDdt]|--(user(name)?|dbname|database|tag))\s+keepalived\b")
 """Matches a user, database or log tag that is merely named keepalived."""
 _VERDICT = re.compile(r"(&&|\|\||;)\s*exit\b")
 _INTERPRETED = re.compile(r"(?<![\w/.-])/[\w/.-]+\.(?:sh|bash|py|pl)\b")
-AS_A_CHECK = "make it exit with status 1 instead, and remove its weight"
-AS_A_NOTICE = "remove that command, and use a vrrp_script without a weight to trigger a failover"
+CHECK_SCRIPT_ADVICE = "make it exit with status 1 instead, and remove its weight"
+NOTIFY_SCRIPT_ADVICE = "remove that command, and use a vrrp_script without a weight to trigger a failover"
 
 
-def only_looks_for_keepalived(place: Place, command: str) -> bool:
+def only_checks_keepalived(place: Place, command: str) -> bool:
     """Return whether a check only tests that keepalived is running. Raises NotImported if it tests that and more."""
     if not _NAMED.search(_NAMESAKE.sub("", command)):
         return False
     is_single = not re.search(r"&&|\|\||;", _VERDICT.sub("", command))
     if re.search(_SWITCHES, command):
-        return is_single and bool(_LOOKS.match(command))
+        return is_single and bool(_PROCESS_CHECK.match(command))
     if not is_single:
         raise NotImported(
             (place, "this check also tests whether keepalived is running, which will always fail: remove that part")
@@ -41,7 +41,9 @@ def only_looks_for_keepalived(place: Place, command: str) -> bool:
     return True
 
 
-def require_script(node: str, place: Place, words: Sequence[str], user: str, advice: str, objects: Objects) -> None:
+def require_script(
+    node: str, place: Place, words: Sequence[str], user: str, advice: str, objects: ResourceBuilder
+) -> None:
     """Add preflight checks that a script and its user exist, and that it does not start or stop keepalived.
 
     `advice` describes the fix for such a script. Raises NotImported if the command line itself does so.

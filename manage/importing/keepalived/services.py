@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from manage.importing.keepalived.settings import Instance, Settings, SyncGroup
-from manage.importing.proposal import NotImported, Remark, Verdict
+from manage.importing.proposal import NotImported, PreviewNote, Verdict
 
 Router = dict[str, Instance]
 """A virtual router, as a map from node name to that node's VRRP instance."""
@@ -29,17 +29,17 @@ class Service(Struct):
         """The first VRRP instance, whose file position is used in messages about the service."""
         return next(iter(self.routers[0].values()))
 
-    def on(self, node: str) -> list[Instance]:
+    def instances_on(self, node: str) -> list[Instance]:
         """Return the service's VRRP instances on a node."""
         return [router[node] for router in self.routers]
 
     @property
     def addresses(self) -> list[str]:
         """All virtual IP addresses of the service."""
-        return [address.ip for instance in self.on(self.nodes[0]) for address in instance.addresses]
+        return [address.ip for instance in self.instances_on(self.nodes[0]) for address in instance.addresses]
 
 
-def services(machines: dict[str, Settings], remarks: list[Remark]) -> list[Service]:
+def services(machines: dict[str, Settings], remarks: list[PreviewNote]) -> list[Service]:
     """Combine the nodes' VRRP instances into services. Raises NotImported if their files are inconsistent."""
     routers = _routers(machines, remarks)
     router_of = {(node, instance.name): router for router in routers for node, instance in router.items()}
@@ -62,7 +62,7 @@ def services(machines: dict[str, Settings], remarks: list[Remark]) -> list[Servi
     return list({id(service): service for service in found}.values())
 
 
-def _routers(machines: dict[str, Settings], remarks: list[Remark]) -> list[Router]:
+def _routers(machines: dict[str, Settings], remarks: list[PreviewNote]) -> list[Router]:
     """Match instances across nodes mainly by address, since names can differ and router IDs can repeat on
     other links.
     """
@@ -84,7 +84,7 @@ def _routers(machines: dict[str, Settings], remarks: list[Remark]) -> list[Route
     return routers
 
 
-def _compare(first: Instance, second: Instance, is_one_machine: bool, remarks: list[Remark]) -> None:
+def _compare(first: Instance, second: Instance, is_one_machine: bool, remarks: list[PreviewNote]) -> None:
     ours, theirs = ({address.ip for address in each.addresses} for each in (second, first))
     if is_one_machine:
         text = f"{second.name} and {first.name} ({first.place}) both use {', '.join(sorted(ours & theirs))}"
@@ -97,6 +97,6 @@ def _compare(first: Instance, second: Instance, is_one_machine: bool, remarks: l
         raise NotImported((second.place, text))
     if first.router_id != second.router_id:
         text = f"{second.name} has a different virtual_router_id in {first.place}, so both machines were MASTER"
-        remarks.append(Remark(Verdict.DIFFERS, second.place, f"{text}; now only one node has the virtual IPs"))
+        remarks.append(PreviewNote(Verdict.DIFFERS, second.place, f"{text}; now only one node has the virtual IPs"))
     if (first.vmac is None) != (second.vmac is None):
         raise NotImported((second.place, f"use_vmac must be set both here and in {first.place}, or in neither"))

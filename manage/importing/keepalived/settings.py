@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from msgspec import Struct, field
 
 from manage.importing.keepalived import keywords, network
-from manage.importing.keepalived.scripts import only_looks_for_keepalived
+from manage.importing.keepalived.scripts import only_checks_keepalived
 from manage.importing.keepalived.statements import Statement
-from manage.importing.proposal import NotImported, Place, Remark, Verdict
+from manage.importing.proposal import NotImported, Place, PreviewNote, Verdict
 
 OWNER = 255
 """The priority of the VRRP address owner. Weights do not change it."""
@@ -22,16 +22,22 @@ _STATIC = {"static_ipaddress": "address", "static_routes": "route", "static_rule
 _TOP = ("global_defs", "vrrp_instance", "vrrp_sync_group", *_CHECKS, *_FOR_IPVS, *_STATIC)
 _NOTIFY = ("notify_master", "notify_backup", "notify_fault", "notify_stop", "notify")
 _TRACK = ("track_script", "track_interface", "track_process", "track_file")
-_OF_A_GROUP = ("group", *_TRACK, *_NOTIFY, "smtp_alert", "sync_group_tracking_weight", "global_tracking")
+_GROUP_KEYWORDS = ("group", *_TRACK, *_NOTIFY, "smtp_alert", "sync_group_tracking_weight", "global_tracking")
 _ADDRESSES = ("virtual_ipaddress", "virtual_ipaddress_excluded")
-_OF_AN_INSTANCE = (
+_INSTANCE_KEYWORDS = (
     "state", "interface", "virtual_router_id", "priority", "nopreempt", "preempt_delay", "use_vmac", "use_vmac_addr",
     "dont_track_primary", "garp_master_repeat", "garp_master_refresh", "virtual_routes", "virtual_rules", "smtp_alert",
     *_ADDRESSES, *_TRACK, *_NOTIFY,
 )  # fmt: skip
-_OF_ALL = ("script_user", "default_interface", "vmac_prefix", "vrrp_garp_master_repeat", "vrrp_garp_master_refresh",
-           "smtp_alert_vrrp")  # fmt: skip
-_OF_A_CHECK = {
+_GLOBAL_KEYWORDS = (
+    "script_user",
+    "default_interface",
+    "vmac_prefix",
+    "vrrp_garp_master_repeat",
+    "vrrp_garp_master_refresh",
+    "smtp_alert_vrrp",
+)
+_CHECK_KEYWORDS = {
     "script": ("script", "interval", "timeout", "weight", "rise", "fall", "user", "init_fail"),
     "process": ("process", "param_match", "weight", "quorum", "quorum_max", "fork_delay", "terminate_delay", "delay",
                 "full_command"),
@@ -110,7 +116,7 @@ class SyncGroup(Struct):
 class Settings:
     """The interpreted keepalived configuration of one node. The constructor raises NotImported for invalid input."""
 
-    def __init__(self, statements: list[Statement], remarks: list[Remark]) -> None:
+    def __init__(self, statements: list[Statement], remarks: list[PreviewNote]) -> None:
         self.instances: dict[str, Instance] = {}
         self.groups: list[SyncGroup] = []
         self.for_ipvs = [each for each in statements if each.keyword in _FOR_IPVS]
@@ -132,16 +138,16 @@ class Settings:
                         "net_namespace is not supported: imported virtual IPs use the node's own network namespace",
                     )
                 )
-        self._global = self._heeded(
-            [each for each in self.globals if not keywords.FOR_THE_CHECKER.fullmatch(each.keyword)], _OF_ALL
+        self._global = self._effective_statements(
+            [each for each in self.globals if not keywords.FOR_THE_CHECKER.fullmatch(each.keyword)], _GLOBAL_KEYWORDS
         )
         self._global |= {each.keyword: each for each in self.globals}
-        self._heeded(statements, _TOP, is_top=True)
+        self._effective_statements(statements, _TOP, is_top=True)
         for statement in statements:
             if statement.keyword in _CHECKS:
                 self._define_check(statement)
             elif statement.keyword in _STATIC:
-                self._tell_static(statement)
+                self._note_static_entries(statement)
             elif statement.keyword in ("vrrp_instance", "vrrp_sync_group"):
                 self._checks_above[id(statement)] = len(self._checks)
         for statement in statements:
@@ -152,17 +158,17 @@ class Settings:
                 self._define_group(statement)
         for (kind, name), place in self._untracked.items():
             if kind != "file":  # Virtual servers may still use a file.
-                self._say(Verdict.SAME, place, f"the {kind} {name} is not imported, because no instance tracks it")
+                self._note(Verdict.SAME, place, f"the {kind} {name} is not imported, because no instance tracks it")
 
     @property
     def router_id(self) -> str:
         """The router_id from global_defs, or an empty string."""
         return "".join(self._global["router_id"].words[1:2]) if "router_id" in self._global else ""
 
-    def _say(self, verdict: Verdict, place: Place, text: str) -> None:
-        self.remarks.append(Remark(verdict, place, text))
+    def _note(self, verdict: Verdict, place: Place, text: str) -> None:
+        self.remarks.append(PreviewNote(verdict, place, text))
 
-    def _heeded(
+    def _effective_statements(
         self, block: list[Statement], known: tuple[str, ...], *, is_top: bool = False, once: tuple[str, ...] = ()
     ) -> dict[str, Statement]:
         """Return the effective statement for each known keyword in a block, and add notes for the other statements.
@@ -173,29 +179,29 @@ class Settings:
         for each in block:
             if not is_top and each.keyword in ("vrrp_instance", "vrrp_script", "virtual_server"):
                 raise NotImported((each.place, f"{each.keyword} is inside another block: a }} is missing above"))
-            if is_top and each.keyword in _OF_AN_INSTANCE and each.keyword not in known:
+            if is_top and each.keyword in _INSTANCE_KEYWORDS and each.keyword not in known:
                 raise NotImported(
                     (each.place, f"{each.keyword} is outside any vrrp_instance: check for an extra }} above")
                 )
             if not is_top and (second := next((word for word in each.written[2:] if word in known), "")):
-                raise each.wrong(f"'{second}' on a separate line")
+                raise each.error(f"'{second}' on a separate line")
             if each.keyword not in known:
-                self.remarks += keywords.remarks_on(each, known)
+                self.remarks += keywords.notes_for(each, known)
             elif (before := found.get(each.keyword)) and (
                 each.keyword in (*_FIRST_COUNTS, *once) or before.words == ["state", "MASTER"]
             ):
-                self._say(Verdict.SAME, each.place, f"{each.keyword} appears twice in its block: the first is used")
+                self._note(Verdict.SAME, each.place, f"{each.keyword} appears twice in its block: the first is used")
             else:
                 found[each.keyword] = each
             if each.keyword == "preempt":
                 found.pop("nopreempt", None)
         return found
 
-    def _tell_static(self, block: Statement) -> None:
+    def _note_static_entries(self, block: Statement) -> None:
         kind = _STATIC[block.keyword]
         for each in block.inner:
             text = f"a static {kind} is removed when keepalived stops: add it to the node's own network configuration"
-            self._say(Verdict.TO_DO, each.place, text)
+            self._note(Verdict.TO_DO, each.place, text)
 
     # --- tracked checks
 
@@ -204,28 +210,30 @@ class Settings:
         try:
             words = shlex.split(text)
         except ValueError:
-            raise statement.wrong("a closing quote") from None
+            raise statement.error("a closing quote") from None
         if _SHELL.search(re.sub(r"""'[^']*'|"[^"]*\"""", "", text)):
             note = (
                 "this command runs in a shell, as in keepalived 1; keepalived 2 passed | < > $ to the "
                 "program as literal arguments"
             )
-            self._say(Verdict.DIFFERS, statement.place, note)
+            self._note(Verdict.DIFFERS, statement.place, note)
             more = ' "$@"' if statement.keyword == "notify" else ""
             words = ["/bin/bash" if _BASH.search(text) else "/bin/sh", "-c", text + more, *["sh"] * bool(more)]
         if not words:
-            raise statement.wrong("a program")
+            raise statement.error("a program")
         usual = self._global["script_user"].words[1:3] if "script_user" in self._global else []
         return Command(statement.place, tuple(words), tuple(account[:2] or usual))
 
     def _define_check(self, block: Statement) -> None:
         kind, name = _CHECKS[block.keyword], block.value("a name before the {")
         if (kind, name) in self._checks:
-            self._say(Verdict.SAME, block.place, f"the {kind} {name} is defined twice: the first definition is used")
+            self._note(Verdict.SAME, block.place, f"the {kind} {name} is defined twice: the first definition is used")
             return
-        entries = self._heeded(block.inner, _OF_A_CHECK[kind], once=() if kind == "script" else ("weight",))
+        entries = self._effective_statements(
+            block.inner, _CHECK_KEYWORDS[kind], once=() if kind == "script" else ("weight",)
+        )
         if kind not in entries:
-            raise block.wrong(f"a line '{kind} …' in its block")
+            raise block.error(f"a line '{kind} …' in its block")
         interval_s = (entries["interval"].seconds() or 1) if "interval" in entries else 1
         if kind == "script":
             parameters = self._script_parameters(entries, interval_s)
@@ -237,8 +245,8 @@ class Settings:
             block.place, Check(block.place, kind, name, parameters, interval_s), None if kind == "file" else 0
         )
         found: Tracked | None = _weighted(entries["weight"], 0, usual) if "weight" in entries else usual
-        if kind != "file" and only_looks_for_keepalived(entries[kind].place, parameters[kind]):
-            self._say(
+        if kind != "file" and only_checks_keepalived(entries[kind].place, parameters[kind]):
+            self._note(
                 Verdict.NO_COUNTERPART, block.place, f"{name} checks for keepalived itself, which will no longer run"
             )
             found = None
@@ -248,7 +256,7 @@ class Settings:
     def _script_parameters(self, entries: dict[str, Statement], interval_s: float) -> dict[str, str]:
         script = entries["script"]
         if len(script.written) > 2:
-            self._say(Verdict.SAME, script.place, "arguments after an unquoted script path are ignored")
+            self._note(Verdict.SAME, script.place, "arguments after an unquoted script path are ignored")
         command = self._command(script, entries["user"].words[1:] if "user" in entries else [])
         timeout_s = (entries["timeout"].seconds() if "timeout" in entries else 0) or interval_s
         parameters = {"script": shlex.join(command.words), "timeout": str(math.ceil(timeout_s))}
@@ -259,7 +267,7 @@ class Settings:
     def _file_parameters(self, entries: dict[str, Statement]) -> dict[str, str]:
         parameters = {"file": entries["file"].value("a path")}
         if (first := entries.get("init_file")) is not None:
-            self._say(
+            self._note(
                 Verdict.DIFFERS,
                 first.place,
                 "init_file does not create the file; its initial value is used while the file is missing",
@@ -275,7 +283,7 @@ class Settings:
             for line in listing.inner:
                 name = line.words[0]
                 if seen.setdefault((kind, name), line) is not line:
-                    self._say(Verdict.SAME, line.place, f"the {kind} {name} is tracked twice: the first entry is used")
+                    self._note(Verdict.SAME, line.place, f"the {kind} {name} is tracked twice: the first entry is used")
                     continue
                 self._untracked.pop((kind, name), None)
                 if kind == "interface":
@@ -285,12 +293,12 @@ class Settings:
                         f"keepalived ignored {name} because it is defined later in the file: to use it, move "
                         "its definition above this block"
                     )
-                    self._say(Verdict.TO_DO, line.place, text)
+                    self._note(Verdict.TO_DO, line.place, text)
                     continue
                 elif (kind, name) in self._checks:
                     usual = self._checks[kind, name]
                 else:
-                    self._say(Verdict.NO_COUNTERPART, line.place, f"the {kind} {name} is not defined")
+                    self._note(Verdict.NO_COUNTERPART, line.place, f"the {kind} {name} is not defined")
                     continue
                 if usual is not None:
                     yield (
@@ -307,7 +315,7 @@ class Settings:
             if each.weight == 0 or (kind == "process" and not is_owner):
                 kept.append(each)
             elif each.weight is None or (kind == "interface" and not is_owner):
-                self._say(
+                self._note(
                     Verdict.SAME,
                     each.place,
                     f"the weight of {each.check.name} is ignored {why}, so a failure puts the instance into "
@@ -316,7 +324,7 @@ class Settings:
                 kept.append(Tracked(each.place, each.check, 0, each.reverse))
             else:
                 text = f"{each.check.name} has no effect: keepalived ignores weighted checks {why}"
-                self._say(Verdict.SAME, each.place, text)
+                self._note(Verdict.SAME, each.place, text)
         instance.tracked = kept
 
     def _notify(self, entries: dict[str, Statement]) -> dict[str, Command]:
@@ -328,7 +336,7 @@ class Settings:
                 f"crm configure alert mail /usr/share/pacekeeper/alerts/to-mail meta services=only {to or 'to ADDRESS'}"
             )
             text = f"no email is sent until you configure an alert: run '{line}'"
-            self._say(Verdict.TO_DO, wish.place, text)
+            self._note(Verdict.TO_DO, wish.place, text)
         return {word: self._command(entries[word], entries[word].words[2:]) for word in _NOTIFY if word in entries}
 
     # --- instances
@@ -337,9 +345,9 @@ class Settings:
         name = block.value("a name before the {")
         if name in self.instances:
             raise NotImported((block.place, f"vrrp_instance {name} is already defined in {self.instances[name].place}"))
-        entries = self._heeded(block.inner, _OF_AN_INSTANCE)
+        entries = self._effective_statements(block.inner, _INSTANCE_KEYWORDS)
         if "virtual_router_id" not in entries:
-            raise block.wrong("a line 'virtual_router_id NUMBER' in its block")
+            raise block.error("a line 'virtual_router_id NUMBER' in its block")
         instance = Instance(block.place, name, router_id=entries["virtual_router_id"].number(1, 255))
         instance.places = {word: each.place for word, each in entries.items()}
         if "interface" in entries:
@@ -347,7 +355,7 @@ class Settings:
         self._read_election(instance, entries)
         strict = next((each for each in block.inner if each.keyword == "strict_mode"), self._global.get("vrrp_strict"))
         if instance.preempt_delay_s and strict is not None and strict.flag():
-            self._say(Verdict.SAME, entries["preempt_delay"].place, "keepalived ignores preempt_delay in strict mode")
+            self._note(Verdict.SAME, entries["preempt_delay"].place, "keepalived ignores preempt_delay in strict mode")
             instance.preempt_delay_s = 0
         instance.peers = _peers(block)
         self._read_network(instance, block.inner, entries)
@@ -355,7 +363,9 @@ class Settings:
             if (each.check.kind, each.check.name) != ("interface", instance.interface):
                 instance.tracked.append(each)
             elif each.weight or "dont_track_primary" in entries:
-                self._say(Verdict.SAME, each.place, "keepalived ignores track_interface of an instance's own interface")
+                self._note(
+                    Verdict.SAME, each.place, "keepalived ignores track_interface of an instance's own interface"
+                )
         if instance.priority == OWNER:
             self._without_weights(instance, f"with priority {OWNER}", is_owner=True)
         links = [
@@ -375,8 +385,8 @@ class Settings:
         if "state" in entries:
             if entries["state"].words[1:] not in (["MASTER"], ["BACKUP"]):
                 if not re.fullmatch(r"(?i)master|backup|slave|equal", " ".join(entries["state"].words[1:])):
-                    raise entries["state"].wrong("MASTER or BACKUP")
-                self._say(
+                    raise entries["state"].error("MASTER or BACKUP")
+                self._note(
                     Verdict.SAME, entries["state"].place, "any state other than upper-case MASTER is treated as BACKUP"
                 )
             instance.is_master = entries["state"].value() == "MASTER"
@@ -386,7 +396,7 @@ class Settings:
         for word in ("nopreempt", "preempt_delay"):
             if word in entries and (instance.is_master or instance.priority == OWNER):
                 text = f"keepalived ignores {word} with state MASTER or priority {OWNER}"
-                self._say(Verdict.SAME, entries[word].place, text)
+                self._note(Verdict.SAME, entries[word].place, text)
             elif word in entries and word == "nopreempt":
                 instance.preempts = False
             elif word in entries:
@@ -408,14 +418,14 @@ class Settings:
                 text = f"{address.ip} is on both {there} and {here}: a virtual IP can be on only one interface"
                 raise NotImported((address.place, text))
             if first is not address:
-                self._say(Verdict.SAME, address.place, f"{address.ip} is listed twice and is added once")
+                self._note(Verdict.SAME, address.place, f"{address.ip} is listed twice and is added once")
         instance.addresses = list(found.values())
         for address in (each for each in advertised if each.is_ipv6 != advertised[0].is_ipv6):
             text = (
                 f"{address.ip} is added; keepalived 2.2 ignored it because the first address has a different "
                 "address family"
             )
-            self._say(Verdict.DIFFERS, address.place, text)
+            self._note(Verdict.DIFFERS, address.place, text)
         instance.routes = [network.route(line) for line in lines("virtual_routes")]
         for line in lines("virtual_rules"):
             rule, preference = network.rule(line), self._preferences.get(id(line))
@@ -425,7 +435,7 @@ class Settings:
         refresh = entries.get("garp_master_refresh") or self._global.get("vrrp_garp_master_refresh")
         if refresh is not None and refresh.written[1:] and refresh.seconds():
             instance.announcements["arp_count_refresh"] = "1"
-            self._say(Verdict.DIFFERS, refresh.place, "gratuitous ARP is repeated at each monitor of a virtual IP")
+            self._note(Verdict.DIFFERS, refresh.place, "gratuitous ARP is repeated at each monitor of a virtual IP")
         if "use_vmac" in entries:
             instance.vmac = self._vmac(instance, entries["use_vmac"])
         if "use_vmac_addr" in entries:
@@ -434,16 +444,16 @@ class Settings:
 
     def _vmac(self, instance: Instance, statement: Statement) -> tuple[str, str]:
         if not instance.interface:
-            raise statement.wrong("a line 'interface NAME' in the same block")
+            raise statement.error("a line 'interface NAME' in the same block")
         prefix = self._global["vmac_prefix"].value() if "vmac_prefix" in self._global else "vrrp"
         taken = {each.vmac[0] for each in self.instances.values() if each.vmac}
         names = (f"{prefix}{number or ''}.{instance.router_id}" for number in range(len(taken) + 1))
-        name, mac = next(each for each in names if each not in taken), hardware_address(instance)
+        name, mac = next(each for each in names if each not in taken), virtual_mac(instance)
         for word in statement.words[1:]:
             if re.fullmatch(r"[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){4,5}", word):
                 mac = f"{word.lower()}:{instance.router_id:02x}"[: len(mac)]
             elif ":" in word or word != statement.words[1]:
-                raise statement.wrong("an interface name, a MAC address, or both")
+                raise statement.error("an interface name, a MAC address, or both")
             else:
                 name = network.interface(statement, word)
         return name, mac
@@ -451,15 +461,17 @@ class Settings:
     def _define_group(self, block: Statement) -> None:
         name = block.value("a name before the {")
         bare = [each for each in block.inner if each.keyword in self.instances]  # early keepalived syntax
-        entries = self._heeded([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
+        entries = self._effective_statements(
+            [each for each in block.inner if each.keyword not in self.instances], _GROUP_KEYWORDS
+        )
         for line in bare:
             text = f"{name} is imported as a sync group; keepalived 2.2 ignored members outside 'group {{ }}'"
-            self._say(Verdict.DIFFERS, line.place, text)
+            self._note(Verdict.DIFFERS, line.place, text)
         members = []
         for line in (*bare, *(entries["group"].inner if "group" in entries else ())):
             for member in line.words:
                 if member not in self.instances:
-                    self._say(Verdict.NO_COUNTERPART, line.place, f"the instance {member} is not defined")
+                    self._note(Verdict.NO_COUNTERPART, line.place, f"the instance {member} is not defined")
                 elif any(member in group.members for group in self.groups):
                     raise NotImported((line.place, f"{member} is in two sync groups: remove it from one"))
                 elif member not in members:
@@ -495,7 +507,7 @@ def _peers(block: Statement) -> int:
     return len(named - own) if own else len(named) - 1
 
 
-def hardware_address(instance: Instance, address: network.Address | None = None) -> str:
+def virtual_mac(instance: Instance, address: network.Address | None = None) -> str:
     """Return the virtual router's MAC address for `address`, by default its first. Source: RFC 5798, section 7.3."""
     address = address or next(iter(instance.addresses), None)
     return f"00:00:5e:00:0{2 if address and address.is_ipv6 else 1}:{instance.router_id:02x}"
@@ -510,7 +522,7 @@ def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:
     """Return `usual` with the `weight N [reverse]` clause that starts at word `at` of the statement."""
     words = statement.words[at:]
     if words[0] != "weight" or words[2:] not in ([], ["reverse"], ["noreverse"], ["no_reverse"]):
-        raise statement.wrong("one name per line, optionally followed by 'weight NUMBER' and 'reverse'")
+        raise statement.error("one name per line, optionally followed by 'weight NUMBER' and 'reverse'")
     reverse = words[2] == "reverse" if words[2:] else usual.reverse
     return Tracked(statement.place, usual.check, statement.number(-254, 254, at + 1), reverse)
 
@@ -524,7 +536,7 @@ def _process_parameters(entries: dict[str, Statement]) -> dict[str, str]:
     if "param_match" in entries:
         parameters["param_match"] = "".join(entries["param_match"].words[1:2]) or "exact"
         if parameters["param_match"] not in ("exact", "initial", "partial"):
-            raise entries["param_match"].wrong("initial or partial")
+            raise entries["param_match"].error("initial or partial")
     for name, word in (("rise", "fork_delay"), ("fall", "terminate_delay")):
         if delay := entries.get(word) or entries.get("delay"):
             parameters[name] = str(1 + math.ceil(delay.seconds()))

@@ -37,10 +37,10 @@ class Statement(Struct):
     def inner(self) -> list[Statement]:
         """The statements in this statement's block. Raises NotImported if it has no block."""
         if self.block is None:
-            raise self.wrong("a block in { }")
+            raise self.error("a block in { }")
         return self.block
 
-    def wrong(self, expected: str) -> NotImported:
+    def error(self, expected: str) -> NotImported:
         """Return an import error that quotes this statement and describes the expected input."""
         hint = "; the $ parameter in this line is not defined" if any("$" in word for word in self.written) else ""
         return NotImported((self.place, f"'{' '.join(self.written)}': expected {expected}{hint}"))
@@ -48,27 +48,27 @@ class Statement(Struct):
     def value(self, expected: str = "a value") -> str:
         """Return the statement's first argument. Raises NotImported if it is missing."""
         if len(self.written) < 2 or not self.words[1]:
-            raise self.wrong(expected)
+            raise self.error(expected)
         return self.words[1]
 
     def number(self, least: int, most: int, at: int = 1) -> int:
         """Return the word at index `at` as an integer within the given range. Raises NotImported."""
         word = "".join(self.words[at : at + 1])
         if not re.fullmatch(r"[-+]?[0-9]{1,10}", word) or not least <= int(word) <= most:
-            raise self.wrong(f"a whole number from {least} to {most}")
+            raise self.error(f"a whole number from {least} to {most}")
         return int(word)
 
     def seconds(self) -> float:
         """Return the first argument as seconds, which may be fractional. Raises NotImported."""
         if not re.fullmatch(r"[0-9]{1,6}(\.[0-9]*)?|\.[0-9]+", self.value("seconds")):
-            raise self.wrong("a number of seconds, such as 2 or 0.5")
+            raise self.error("a number of seconds, such as 2 or 0.5")
         return float(self.value())
 
     def flag(self) -> bool:
         """Return the first argument as a boolean, or True if there is none. Raises NotImported."""
         word = self.words[1].lower() if self.written[1:] else "on"
         if word not in _TRUTH:
-            raise self.wrong("on or off")
+            raise self.error("on or off")
         return _TRUTH[word]
 
     def lines(self, indent: str = "") -> Iterator[str]:

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from manage.importing.keepalived.keywords import FOR_THE_CHECKER
 from manage.importing.keepalived.lines import HOME
 from manage.importing.keepalived.machines import short_name
-from manage.importing.keepalived.objects import Objects, operations
-from manage.importing.keepalived.scripts import AS_A_NOTICE, require_script
+from manage.importing.keepalived.objects import ResourceBuilder, operations
+from manage.importing.keepalived.scripts import NOTIFY_SCRIPT_ADVICE, require_script
 from manage.importing.keepalived.services import Service
 from manage.importing.keepalived.settings import Settings
 from manage.importing.keepalived.statements import Statement
@@ -24,7 +24,7 @@ _SCRIPTS = ("misc_path", "notify_up", "notify_down", "quorum_up", "quorum_down")
 class VirtualServers:
     """The IPVS virtual servers of all nodes, grouped by the service that owns their addresses."""
 
-    def __init__(self, machines: dict[str, Settings], services: Sequence[Service], objects: Objects) -> None:
+    def __init__(self, machines: dict[str, Settings], services: Sequence[Service], objects: ResourceBuilder) -> None:
         """Validate the virtual servers and assign them to services. Raises NotImported."""
         self._machines = machines
         self._objects = objects
@@ -40,7 +40,7 @@ class VirtualServers:
     def _check(self, node: str, server: Statement) -> None:
         for each in _all_in(server):
             if each.keyword in _SCRIPTS:
-                require_script(node, each.place, _words_of_script(each), "", AS_A_NOTICE, self._objects)
+                require_script(node, each.place, _words_of_script(each), "", NOTIFY_SCRIPT_ADVICE, self._objects)
         for each in server.inner:
             if each.keyword in ("vrrp_instance", "virtual_server"):
                 raise NotImported((each.place, f"{each.keyword} is inside another block: a }} is missing above"))
@@ -67,7 +67,7 @@ class VirtualServers:
         by_node = {node: servers[node] for node in service.nodes}
         return [self._resource(self._objects.new_id(f"{group}-servers"), f"ipvs-{group}", by_node, text)]
 
-    def everywhere(self) -> None:
+    def add_shared_clone(self) -> None:
         """Add a clone for the virtual servers that do not belong to exactly one service."""
         if servers := self._servers.get(None):
             text = (
@@ -98,9 +98,9 @@ def _words_of_script(statement: Statement) -> list[str]:
     try:
         words = shlex.split(statement.value("a program"))
     except ValueError:
-        raise statement.wrong("a closing quote") from None
+        raise statement.error("a closing quote") from None
     if not words:
-        raise statement.wrong("a program")
+        raise statement.error("a program")
     return words
 
 
@@ -110,7 +110,7 @@ def _group_of(server: Statement, settings: Settings) -> Statement | None:
     for each in settings.for_ipvs:
         if each.keyword == "virtual_server_group" and each.words[1:2] == server.words[2:3]:
             return each
-    raise server.wrong("the name of a virtual_server_group")
+    raise server.error("the name of a virtual_server_group")
 
 
 def _addresses(server: Statement, settings: Settings) -> Iterator[str]:
@@ -122,7 +122,7 @@ def _addresses(server: Statement, settings: Settings) -> Iterator[str]:
             network = None if word == "fwmark" else ipaddress.ip_network(first, strict=False)
             end = None if network is None else _last(str(network[0]), last) if last else network[-1]
         except ValueError:
-            raise line.wrong("an address, fwmark or group") from None
+            raise line.error("an address, fwmark or group") from None
         if network is None or end is None or int(end) - int(network[0]) > _RANGE_MAX:
             yield ""
         else:

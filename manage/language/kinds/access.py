@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from cib.tree.xml import Element, children, new_element
-from manage.language.acl import PermissionError_, permission_from_words, shortcut_of
+from manage.language.acl import InvalidPermission, permission_from_words, shortcut_of
 from manage.language.constraint_items import TransformError
 from manage.language.kinds.table import DESCRIPTION, ID, Attribute, Fields, Parts, References, Table
 from manage.language.objects import AclTarget, Permission, Role, User
@@ -23,7 +23,7 @@ _PERMISSION = Table(
 """Converts a permission to and from XML only. `_Permissions` handles the crm syntax."""
 
 
-def _is_about_one_thing(permission: Permission) -> bool:
+def _has_single_target(permission: Permission) -> bool:
     about = bool(permission.xpath) + bool(permission.reference) + bool(permission.object_type)
     return about == 1 and bool(permission.object_type or not permission.attribute)
 
@@ -36,7 +36,7 @@ _FORMER_PERMISSIONS = [
             Attribute("xpath"), Attribute("reference", "ref"), Attribute("object_type", "tag"), Attribute("attribute"),
         ),
         variant=("access", access),
-        needs=_is_about_one_thing,
+        needs=_has_single_target,
     )
     for access in ("read", "write", "deny")
 ]  # fmt: skip
@@ -45,7 +45,7 @@ _FORMER_PERMISSIONS = [
 _FORMER_NAMES = {"reference": "ref", "object-type": "tag"}
 
 
-def in_former_access(element: Element) -> Element:
+def to_legacy_acl(element: Element) -> Element:
     """Convert the permissions of a role or user, in place, to the form used before schema pacemaker-2.0."""
     for child in children(element):
         if child.tag == "acl_permission":
@@ -85,7 +85,7 @@ class _Permissions(Parts[Any]):
                     setting_of(child, "DESCRIPTION"),
                     identifier,
                 )
-            except PermissionError_ as error:
+            except InvalidPermission as error:
                 raise TransformError(str(error), words[error.place]) from None
             permissions += made
         found[self.field] = tuple(permissions)

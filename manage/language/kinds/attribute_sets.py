@@ -10,7 +10,7 @@ from manage.language.constraint_items import TransformError, score_text
 from manage.language.kinds.kind import Kind
 from manage.language.kinds.rules import RULE
 from manage.language.objects import AttributeSet, Pair
-from manage.language.pairs import can_be_written, fault_of, last_of_each
+from manage.language.pairs import can_be_written, last_of_each, pair_error
 from manage.language.read import NotExpressible, only
 from manage.language.secret_values import shown
 from manage.language.syntax_tree import SyntaxTree, Token
@@ -49,7 +49,7 @@ def parse_pairs(keyword: str, tokens: Iterable[Token]) -> tuple[Pair, ...]:
     found: list[Pair] = []
     for token in tokens:
         pair = _parse_pair(token)
-        if fault := fault_of(keyword, pair, found[-1] if found else None):
+        if fault := pair_error(keyword, pair, found[-1] if found else None):
             raise TransformError(fault, token)
         found.append(pair)
     return last_of_each(found)

@@ -51,7 +51,7 @@ class Kinds:
         for kind in kinds:
             self._by_type.setdefault(kind.type, []).append(kind)
 
-    def of(self, thing: object) -> Kind[Any]:
+    def for_object(self, thing: object) -> Kind[Any]:
         """Return the first converter that handles the given object."""
         for kind in self._by_type[type(thing)]:
             if kind.variant is None or getattr(thing, kind.variant[0]) == kind.variant[1]:

@@ -53,7 +53,7 @@ class _Operation(Kind[Operation]):
                 attributes[name] = canonical_role(word, value) if name == "role" else value
             else:
                 parameters.append(word)
-        sets = _OPERATION_SETS.in_words(tree)
+        sets = _OPERATION_SETS.parse_all(tree)
         if parameters:
             sets = (AttributeSet("op_params", pairs=parse_pairs("op_params", parameters)), *sets)
         attributes.setdefault("interval", "0")
@@ -68,7 +68,7 @@ class _Operation(Kind[Operation]):
         only(element, *OPERATION_ATTRIBUTES, tags=_OPERATION_SETS.tags)
         attributes = tuple((n, v) for n, v in element.items() if n not in ("id", "name"))
         check_role(element)
-        sets = _OPERATION_SETS.in_element(element)
+        sets = _OPERATION_SETS.read_all(element)
         return Operation(element.get("name", ""), attributes, sets, element.get("id", ""))
 
     def write(self, writer: Writer, thing: Operation) -> list[str]:

@@ -119,30 +119,30 @@ class Parts(Row[Thing]):
         self.field, self.kinds = field, Kinds(*kinds)
         self.tags = tuple(self.kinds.by_tag)
 
-    def in_words(self, tree: SyntaxTree) -> tuple[Any, ...]:
+    def parse_all(self, tree: SyntaxTree) -> tuple[Any, ...]:
         """Parse the nested objects from the parent's syntax tree."""
         kinds = self.kinds.by_symbol
         return tuple([kinds[each.data].parse(each) for each in branches_of(tree) if each.data in kinds])
 
-    def in_element(self, element: Element) -> tuple[Any, ...]:
+    def read_all(self, element: Element) -> tuple[Any, ...]:
         """Read the nested objects from the parent's XML element."""
         kinds = self.kinds.by_tag
         return tuple([kind.read(child) for child in element if (kind := kinds.get(str(child.tag)))])
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
-        found[self.field] = self.in_words(tree)
+        found[self.field] = self.parse_all(tree)
 
     def build(self, thing: Thing, element: Element, context: Context) -> None:
         for part in getattr(thing, self.field):
-            element.append(self.kinds.of(part).build(part, context))
+            element.append(self.kinds.for_object(part).build(part, context))
 
     def read(self, element: Element, found: Fields) -> None:
-        found[self.field] = self.in_element(element)
+        found[self.field] = self.read_all(element)
 
     def write(self, writer: Writer, thing: Thing) -> list[str]:
         lines: list[str] = []
         for part in getattr(thing, self.field):
-            lines += self.kinds.of(part).write(writer, part)
+            lines += self.kinds.for_object(part).write(writer, part)
         return lines
 
 

@@ -58,7 +58,7 @@ def shell(data, scratch):
         crm.main(["--compgen", "0", f"crm {text(data[: len(data) // 2])}".replace("\0", "")])
         return crm.main(words)
 
-    with patch.object(internal_errors, "tell_unexpected", fail):
+    with patch.object(internal_errors, "report_unexpected", fail):
         _call(main, [], data, scratch, TWO_NODES.encode())
 
 

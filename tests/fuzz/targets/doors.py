@@ -29,7 +29,7 @@ def datagram(data, scratch):
     from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
     from heartbeat.messages import Member
     from heartbeat.network.packet_reader import PacketReader
-    from heartbeat.tiebreak.arbiter_daemon import Served
+    from heartbeat.tiebreak.arbiter_daemon import ArbiterServer
 
     sealed = DatagramSealer(_keys(), Member("text", 2), bytes(SALT_BYTES)).seal(data)
     for forged in (data, sealed[: len(data) % 64] + data):
@@ -42,7 +42,7 @@ def datagram(data, scratch):
             reader.read("n2", data)
         )
     (scratch / "arbiter").unlink(missing_ok=True)
-    Served("third", scratch / "arbiter", _keys(), io.StringIO()).answer(sealed, "192.0.2.1")
+    ArbiterServer("third", scratch / "arbiter", _keys(), io.StringIO()).answer(sealed, "192.0.2.1")
 
 
 @target()
@@ -57,8 +57,8 @@ def stream(data, scratch):
         assert [each for at in range(0, len(data), 3) for each in reader.feed(data[at : at + 3])] == frames
     handshake = StreamHandshake(_keys(), Member("n1", 1), bytes(NONCE_BYTES), None)
     with suppress(HandshakeFailed):
-        handshake.take_hello(data)
-        handshake.take_proof(data)
+        handshake.receive_hello(data)
+        handshake.verify_proof(data)
         raise AssertionError("it was let in")
 
 
@@ -103,8 +103,8 @@ def local_sockets(data, scratch):
     """heartbeat.socket and lrmd.socket, for a member of haclient: he is answered, and orders nothing."""
     from heartbeat.daemon.control import ControlSocket
     from ipc.directories import NodeDirectories
-    from ipc.permissions import Who
-    from lrmd.agent_queries import ToolQuestions
+    from ipc.permissions import ClientCategory
+    from lrmd.agent_queries import ToolQueries
     from lrmd.agents import AgentFinder
     from lrmd.clients import ExecutorClients
 
@@ -114,10 +114,10 @@ def local_sockets(data, scratch):
 
     async def ask():
         node = SimpleNamespace(give=_never, take_files=_never, status=dict, note=lambda note: None)
-        await ControlSocket(node).serve(_Client(data, Who.MEMBER))
+        await ControlSocket(node).serve(_Client(data, ClientCategory.MEMBER))
         finder = AgentFinder(NodeDirectories.from_environment(), scratch, {})
-        questions = ToolQuestions(finder, begin, lambda run: None, may_change_user=True)
-        await ExecutorClients(_never, _never, questions, lambda note: None).serve(_Client(data, Who.MEMBER))
+        questions = ToolQueries(finder, begin, lambda run: None, may_change_user=True)
+        await ExecutorClients(_never, _never, questions, lambda note: None).serve(_Client(data, ClientCategory.MEMBER))
 
     asyncio.run(ask())
 
@@ -170,7 +170,7 @@ def login(data, scratch):
         raise AssertionError("it was let in")
 
 
-@target("crmd.serving.machine_words:Said")
+@target("crmd.serving.machine_words:RemoteNodeMessage")
 def machine(data, scratch):
     """What a remote node says to a member, and a tool in a bundle to its host."""
     from crmd.serving.machine_words import decode_from_machine
@@ -214,18 +214,18 @@ def joining(data, scratch):
     with far, patch.object(gate, "_visit", side_effect=AssertionError("it was let in")):
         gate._receive(near)  # noqa: SLF001
     near, far = line()
-    with far, connection.Host(near) as host:
+    with far, connection.InviterConnection(near) as host:
         try:
             answer = host.receive(messages.Admitted)
-        except (connection.RefusedThere, OSError, ValueError):
+        except (connection.JoinRefused, OSError, ValueError):
             return
     (node / "config" / "ha.cf").write_bytes(b"as before")
     files = JoinFiles(directories)
     with suppress(Failure), patch("heartbeat.corosync.ring_files.DIRECTORY", node / "corosync"):
         try:
-            files.put([joining_node._own(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
+            files.put([joining_node._with_local_interfaces(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
         finally:
-            files.take_back()
+            files.roll_back()
     assert (node / "config" / "ha.cf").read_bytes() == b"as before"
 
 
@@ -241,22 +241,22 @@ def privileged(data, scratch):
     """What the console's process without rights asks the other one; the token `text` stands for a session of root."""
     from console.privileged import questions
     from console.privileged.connections import Connections
-    from console.privileged.logins import People
+    from console.privileged.logins import SessionManager
     from ipc.directories import NodeDirectories
 
     fresh(scratch)
     directories = NodeDirectories.from_environment()
     directories.remote.mkdir()
-    people = People(directories.remote)
+    people = SessionManager(directories.remote)
     people.make_key()
-    token = people.enter(people.new_word(now := int(time.time())), now)
+    token = people.enter(people.new_login_code(now := int(time.time())), now)
     data = data.replace(b"\xa5token\xa4text", b"\xa5token" + msgspec.msgpack.encode(token))
 
     async def wrong(*given):
         return False
 
     async def ask():
-        door = questions.SocketQuestions(people, Connections(directories.crmd_socket), directories, lambda note: None)
+        door = questions.RequestHandler(people, Connections(directories.crmd_socket), directories, lambda note: None)
         near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with near, far, patch.object(asyncio, "create_task", lambda work: _noted(tasks, work)):
             far.send(data)
@@ -278,16 +278,16 @@ def _noted(tasks, work):
 @cache
 def _browser(scratch):
     from console.document_source import FileOrigin
-    from console.page_thread import Engine
-    from console.picture import Watcher
+    from console.page_thread import PageThread
+    from console.picture import SnapshotCache
     from console.web.application import application
     from console.web.guard import RequestGuard
-    from console.web.own_login import OwnAuthenticator
+    from console.web.own_login import LocalAuthenticator
 
     words = []
-    entrance = OwnAuthenticator(Watcher(FileOrigin(scratch / "console.xml", "now.xml")), "pk", words.append)
+    entrance = LocalAuthenticator(SnapshotCache(FileOrigin(scratch / "console.xml", "now.xml")), "pk", words.append)
     cookie = entrance._enter(words[-1]).partition(";")[0]  # noqa: SLF001
-    return RequestGuard(application(Engine()), ["127.0.0.1:7630"], entrance), cookie, asyncio.new_event_loop()
+    return RequestGuard(application(PageThread()), ["127.0.0.1:7630"], entrance), cookie, asyncio.new_event_loop()
 
 
 @target()
@@ -328,5 +328,5 @@ def console(data, scratch):
         except LanguageError as error:
             raise Failure(1, str(error)) from None
 
-    with patch("console.actions.side_process.Apart.run", here):
+    with patch("console.actions.side_process.ForkedWorker.run", here):
         loop.run_until_complete(guard(scope, receive, send))

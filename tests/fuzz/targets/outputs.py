@@ -10,15 +10,15 @@ from tests.fuzz.target import target, text
 @target()
 def agent_output(data, scratch):
     from cib.tree.xml import MalformedXml
-    from ipc.complaint import complaint
+    from ipc.complaint import fence_agent_error
     from lrmd import agent_traits
     from lrmd.classes.lsb import read_header
     from manage.agents.metadata import parse_metadata
     from stonith import metadata, sbd
 
-    with suppress(agent_traits.NoTraits):
+    with suppress(agent_traits.InvalidMetadata):
         agent_traits.describe(text(data))
-    complaint(text(data))
+    fence_agent_error(text(data))
     with suppress(MalformedXml):
         parse_metadata(data)
     with suppress(metadata.MetadataError):
@@ -34,7 +34,7 @@ def log(data, scratch):
 
     (scratch / "ha-log").write_bytes(data)
     entries = list(log_files.entries_between(scratch / "ha-log", "n1", 1, 2**40, UTC))
-    timeline.joined([timeline.without_repetition(narration.tell("n1", entries, tuple))])
+    timeline.merge_timelines([timeline.without_repetition(narration.build_timeline("n1", entries, tuple))])
     events.tags_of(entries), Masking().text(text(data))
 
 
@@ -44,7 +44,7 @@ def program_output(data, scratch):
     from host.adopting.ring_groups import read_groups
     from ocf import http_page, processes
 
-    with suppress(http_page.PageError), patch.object(http_page, "_ask", lambda *_: data):
+    with suppress(http_page.PageError), patch.object(http_page, "_send_request", lambda *_: data):
         http_page.fetch("http://localhost/status", 1)
     read_groups(text(data)), processes.read_process(text(data))
     (scratch / "pid").write_bytes(data)

@@ -22,18 +22,18 @@ def stored_state(data, scratch):
     from cib.replication import history
     from crmd.incidents import files, last_drill
     from heartbeat.daemon import state_file
-    from heartbeat.tiebreak.arbiter_daemon import read_kept
+    from heartbeat.tiebreak.arbiter_daemon import read_arbiter_state
 
     for name in (state_file.FILE_NAME, "arbiter", files.ENDED, files.OPEN, files.STARTS, last_drill.FILE):
         (scratch / name).write_bytes(data)
     with suppress(state_file.StateUnreadable):
         state_file.read_state(scratch, 1)
     with suppress(ValueError):
-        read_kept(scratch / "arbiter")
+        read_arbiter_state(scratch / "arbiter")
     with suppress(history.HistoryError):
         history.decode(data)
     kept = files.IncidentFiles(scratch)
-    kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill.kept_drill(scratch)
+    kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill.load_drill_result(scratch)
 
 
 @target(
@@ -126,7 +126,7 @@ def report(data, scratch):
 
     (path := fresh(scratch) / "report").write_bytes(data)
     with suppress(Failure):
-        open_source(str(path)).give_up()
+        open_source(str(path)).close()
     for name in ("a.gz", "a.bz2", "a.xz"):
         with suppress(Failure):
             unpacked(data, name)

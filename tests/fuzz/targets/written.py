@@ -59,7 +59,7 @@ def authkeys(data, scratch):
         assert seal.open(1, b"head", seal.seal(1, b"head", b"word")) == b"word"
         with suppress(CannotChange):
             data = editing.with_key(as_utf8(data), result.keys, 9, b"5a" * 32)
-            for change in (editing.sealing_with, editing.without_others):
+            for change in (editing.with_active_key, editing.without_others):
                 data = change(data, parse_authkeys(data, scratch / "authkeys").keys, 9)
             assert parse_authkeys(data, scratch / "authkeys").keys.active.secret == b"5a" * 32
 
@@ -96,11 +96,11 @@ def corosync_conf(data, scratch):
     Masking().corosync_conf(said)
     assert conf.encoded(said) == data
     with suppress(conf.BadConf):
-        conf.mark_of(conf.parse(said))
+        conf.config_digest(conf.parse(said))
         assert conf.parse(conf.with_value(said, "totem.token", "4321")).get("totem.token") == "4321"
     with suppress(conf.BadConf):
         names = [each.name for each in node_list.listed(conf.parse(said))]
-        grown = node_list.newer(node_list.with_node(said, "newcomer", {0: "192.0.2.77", 1: "192.0.2.78"}))
+        grown = node_list.with_next_version(node_list.with_node(said, "newcomer", {0: "192.0.2.77", 1: "192.0.2.78"}))
         node_list.votes_needed(conf.parse(grown)), node_list.port_of(conf.parse(grown), 0)
         shrunk = node_list.with_two_node(node_list.without_node(grown, "newcomer"))
         assert [each.name for each in node_list.listed(conf.parse(shrunk))] == names
@@ -152,7 +152,7 @@ def language(data, scratch):
     from manage.configuration.verify import verify_cib
     from manage.configuration.working_copy import WorkingCopy
     from manage.ground.errors import LanguageError
-    from manage.ground.failure import Failure, is_about_characters
+    from manage.ground.failure import Failure, is_invalid_character_error
     from tests.unit.crmsh.samples import TWO_NODES
 
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
@@ -162,7 +162,7 @@ def language(data, scratch):
     except (Failure, LanguageError):
         return
     except ValueError as error:
-        if is_about_characters(error):  # which shell, tools and console tell as such
+        if is_invalid_character_error(error):  # which shell, tools and console tell as such
             return
         raise
     verify_cib(copy.text.encode())
@@ -174,15 +174,15 @@ def values(data, scratch):
     """Times of ISO 8601 and of people, durations, scores, lists of hosts, addresses and tokens."""
     from cib.values import date_forms, dates, scalars
     from console.privileged import sessions
-    from host.joining.token import JoinToken, NoToken
+    from host.joining.token import InvalidToken, JoinToken
     from manage.history.times import parse_time
     from ocf.http_page import PageError, read_url
     from stonith import hosts
 
     said, zone = text(data), ZoneInfo("Europe/Berlin")
     for read in (
-        lambda: date_forms.written(dates.parse_instant(said, zone, NOW), zone),
-        lambda: date_forms.written(dates.add_duration(NOW, date_forms.parse_duration(said), zone), zone),
+        lambda: date_forms.format_instant(dates.parse_instant(said, zone, NOW), zone),
+        lambda: date_forms.format_instant(dates.add_duration(NOW, date_forms.parse_duration(said), zone), zone),
         lambda: date_forms.parse_period(said, zone, NOW),
         lambda: parse_time(said, NOW, zone),
         lambda: scalars.readable_interval(scalars.parse_interval_ms(said)),
@@ -192,7 +192,7 @@ def values(data, scratch):
         with suppress(scalars.ValueFormatError):
             read()
     hosts.parse_host_list(said), hosts.parse_host_map(said), hosts.parse_list_output(said)
-    with suppress(NoToken):
+    with suppress(InvalidToken):
         JoinToken.parse(said)
     with suppress(PageError):
         read_url(said)
@@ -230,7 +230,7 @@ def settings(data, scratch):
     except ValueError as error:
         assert str(error).startswith(str(path))  # noqa: PT017
     before, _ = preferences.load()
-    preferences.keep({"skill-level": "operator"})
+    preferences.save_preferences({"skill-level": "operator"})
     assert preferences.load()[0] == {**before, "skill-level": "operator"}
 
 
@@ -238,7 +238,7 @@ def _wizards():
     from manage.wizards import definition
 
     for name in definition.names():
-        slots = definition.slots(definition.load(name))
+        slots = definition.all_parameters(definition.load(name))
         given = (f"{each.name}={value}" for each in slots if (value := each.parameter.example or each.default))
         yield "\n".join((name, *given)).encode()
 
@@ -253,4 +253,4 @@ def wizard(data, scratch):
     name, *lines = text(data).split("\n")
     with suppress(definition.UnknownWizard, filling.WizardError, Failure):
         filled = filling.fill(definition.load(name), dict(line.partition("=")[::2] for line in lines), NODES)
-        filled.preparations(), filled.doubts(), parse_text(filled.lines(), name)
+        filled.preparations(), filled.warnings(), parse_text(filled.lines(), name)

@@ -70,16 +70,16 @@ def test_only_what_changed_is_judged_again() -> None:
         xml = f'<primitive id="r{number}" class="ocf" provider="heartbeat" type="Dummy"/>'
         document.insert(resources, parse(xml.encode()))
     parts = ConfigurationParts(document)
-    everything = parts.unjudged_bytes
+    everything = parts.unvalidated_bytes
     assert everything > 50 * 60
     assert parts.is_valid()
-    assert parts.unjudged_bytes == 0
+    assert parts.unvalidated_bytes == 0
     document.set_attribute(resources[-1], "type", "Stateful")
-    assert 0 < parts.unjudged_bytes < 100
+    assert 0 < parts.unvalidated_bytes < 100
     document.insert(resources[-1], new_element("operations"))
     assert parts.is_valid()
     document.set_attribute(resources[-1], "kind", "Stateful")
     assert not parts.is_valid()
-    assert parts.unjudged_bytes > 0, "a mistake is one until it is gone"
+    assert parts.unvalidated_bytes > 0, "a mistake is one until it is gone"
     document.remove_attribute(resources[-1], "kind")
     assert parts.is_valid()

@@ -13,7 +13,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cib.document import Document
-from cib.patches.as_crm_diff import PeerComparison
+from cib.patches.as_crm_diff import PacemakerComparison
 from cib.patches.diff import compare
 from cib.patches.input import apply_input
 from cib.patches.patch import Patch
@@ -100,7 +100,7 @@ def written(folder: Path, name: str, data: bytes) -> Path:
 def test_pacemaker_applies_what_we_find(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
     source = written(tmp_path, "old.xml", old.to_bytes())
-    for changes in (PeerComparison().changes(old.root, new.root), compare(old.root, new.root)):
+    for changes in (PacemakerComparison().changes(old.root, new.root), compare(old.root, new.root)):
         patch = written(tmp_path, "patch.xml", Patch(changes, digest=new.digest()).to_xml())
         assert Document.from_bytes(peer("-o", source, "-p", patch)).to_bytes() == new.to_bytes()
 
@@ -112,7 +112,7 @@ def test_we_apply_what_pacemaker_finds_and_find_it_in_the_same_words(
 ) -> None:
     old, new = documents
     data = peer("-o", written(tmp_path, "old.xml", old.to_bytes()), "-n", written(tmp_path, "new.xml", new.to_bytes()))
-    ours = PeerComparison().changes(old.root, new.root)
+    ours = PacemakerComparison().changes(old.root, new.root)
     assert Patch(ours, old.version, new.version) == Patch.from_xml(data)
     apply_input(old, data, with_versions=True)
     assert old.to_bytes() == new.to_bytes()

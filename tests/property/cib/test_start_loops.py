@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from cib.checking.start_loops import start_loops
+from cib.checking.start_loops import ordering_loops
 from cib.document import Document
 from pengine.graph import RSC_OP, Graph
 from pengine.scheduler import schedule
@@ -75,7 +75,7 @@ def test_loops_are_told_where_the_policy_engine_has_one() -> None:
     def agrees(seed: int) -> int:
         document = configuration(Random(seed))
         sections = [document.section(name) for name in ("resources", "constraints", "tags")]
-        is_told = bool(start_loops(*sections))
+        is_told = bool(ordering_loops(*sections))
         starts = started(schedule(unpack(document), NOW).graph)
         assert is_told == (starts < len(NAMES)), document.to_bytes().decode()
         return is_told

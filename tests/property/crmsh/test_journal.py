@@ -13,7 +13,7 @@ from manage.configuration import working_copy
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError
-from manage.status.activity import status_about
+from manage.status.activity import partial_status
 from manage.status.locating import find_views
 from manage.status.reader import read_status
 from tests.seeds import FULL, first_seed
@@ -91,7 +91,7 @@ def test_what_follows_a_new_object_is_found_around_it(monkeypatch):
 
     around = {seed: outcomes(seed) for seed in seeds()}
     assert any("now is about" in notice for found in around.values() for notice in found[-1][1])
-    monkeypatch.setattr(working_copy, "Around", lambda index, name, members: None)
+    monkeypatch.setattr(working_copy, "ObjectScope", lambda index, name, members: None)
     for seed, found in around.items():
         assert outcomes(seed) == found, seed
 
@@ -105,4 +105,4 @@ def test_a_resource_is_seen_alike_without_the_histories_of_others(situation):
     document = Document.from_bytes(mixed(3, 20, situation).encode())
     whole = read_status(document)
     for name in [each.get("id") for each in document.root.iter("primitive", "group", "clone")]:
-        assert seen(status_about(document, [name]), name) == seen(whole, name) != [], name
+        assert seen(partial_status(document, [name]), name) == seen(whole, name) != [], name

@@ -108,7 +108,7 @@ def test_no_line_ends_in_an_error_of_the_shell_itself(cib: Path, monkeypatch: py
     def fail(_: ShellSession, line: str, error: Exception) -> None:
         raise AssertionError(f"after {past!r}") from error
 
-    monkeypatch.setattr(internal_errors, "tell_unexpected", fail)
+    monkeypatch.setattr(internal_errors, "report_unexpected", fail)
     with confined(str(cib.parent)):
         for _ in range(LINES // LINES_OF_A_SESSION):
             cib.write_text(TWO_NODES)

@@ -13,10 +13,10 @@ from cib.errors import CibError, SchemaError
 from cib.patchset import Patch, diff
 from cib.schema import has_former_options, validate_root
 from cib.tree.xml import Element, add_element, parse_cib
-from cib.upgrade.present_form import in_present_form
+from cib.upgrade.present_form import upgrade_with_status
 from cib.upgrade.steps import upgrade, with_status_of
 from pengine.scheduler import schedule
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument, unpack, unpack_element
 from tests.differential.generate import generate
 from tests.differential.older_schema import rewrite, versions_for
@@ -89,7 +89,7 @@ def edited(before: Document, chance: Random, number: int) -> Patch:
     return Patch.from_xml(diff(before, after).to_xml())
 
 
-def compare(live: LiveDocument, stored: bytes, decisions: SuccessiveDecisions, where: str) -> bool:
+def compare(live: LiveDocument, stored: bytes, decisions: IncrementalScheduler, where: str) -> bool:
     """Demand that all is the same with and without patches; say whether the document is read in another form."""
     try:
         fresh = unpack(Document.from_bytes(stored))
@@ -107,7 +107,7 @@ def compare(live: LiveDocument, stored: bytes, decisions: SuccessiveDecisions, w
         assert told(outcome, names) == told(schedule(fresh, NOW), names), where
     root = parse_cib(stored)
     former = has_former_options(root)
-    by_hand = unpack_element(in_present_form(root).root)
+    by_hand = unpack_element(upgrade_with_status(root).root)
     assert set(differences(by_hand, fresh)) <= {"attributes", "told"}, where
     return former
 
@@ -119,7 +119,7 @@ def follow(seed: int) -> int:
     if document is None:
         return 0
     set_former_option(document.root, chance, PATCHES)
-    live, decisions, former = LiveDocument(document), SuccessiveDecisions(), 0
+    live, decisions, former = LiveDocument(document), IncrementalScheduler(), 0
     for number in range(PATCHES):
         if chance.randrange(4):
             where = f"seed {seed}, after {number} patches"
@@ -127,7 +127,7 @@ def follow(seed: int) -> int:
             former += compare(live, stored, decisions, where)
             assert document.to_bytes() == stored, where
         with suppress(CibError):  # alike elements, which a path can't tell from each other; nothing has changed then
-            live.take(edited(document, chance, number))
+            live.update(edited(document, chance, number))
     return former
 
 

@@ -98,7 +98,7 @@ def follow(seed: int) -> int:
                 assert decided(state, now) == decided(fresh, now), where
         patch = edited(document, chance, number)
         try:
-            live.take(patch)
+            live.update(patch)
             taken += 1
         except CibError:
             pass  # odd documents have alike elements, which a path can't tell from each other; nothing has changed then
@@ -133,7 +133,7 @@ def test_what_says_the_same_after_a_patch_is_the_same_object() -> None:
         before = parts(live.state())
         for number in range(PATCHES):
             patch = edited(document, chance, number)
-            live.take(patch)
+            live.update(patch)
             after = parts(live.state())
             if all(isinstance(change, Modify) for change in patch.changes):
                 # Nothing came or went, so that the same places have the same elements.

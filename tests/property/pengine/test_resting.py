@@ -116,7 +116,7 @@ def settle(document: Document, seed: int) -> int:
         except CibError:
             return rested
         short = schedule(state, NOW)
-        rested += sum(resource.work.resting for resource in short.cluster.by_id.values())
+        rested += sum(resource.work.settled for resource in short.cluster.by_id.values())
         assert decision(short) == decision(whole), f"seed {seed}, step {number}"
         simulation = simulate(short.cluster, short.graph)
         write_changes(document.root, simulation.changes)

@@ -15,7 +15,7 @@ from cib.patchset import Patch, diff
 from manage.simulation.status_document import write_changes
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.carry_out import simulate
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones
@@ -89,7 +89,7 @@ def follow(seed: int, *, cloned: bool = False) -> int:
         add_clones(document, chance)
     if seed % 5:
         calm(document, fencing=seed % 5 < 3)
-    live, decisions = LiveDocument(Document.from_bytes(document.to_bytes())), SuccessiveDecisions()
+    live, decisions = LiveDocument(Document.from_bytes(document.to_bytes())), IncrementalScheduler()
     now, shorter = NOW, 0
     for number in range(STEPS):
         try:
@@ -102,7 +102,7 @@ def follow(seed: int, *, cloned: bool = False) -> int:
         assert told(outcome, names) == told(whole, names), f"seed {seed}, step {number}"
         after = changed(document, whole, chance, number, cloned)
         try:
-            live.take(patch_to(document, after))
+            live.update(patch_to(document, after))
         except CibError:
             return shorter  # alike elements, which a path can't tell from each other
         document = after

@@ -11,7 +11,7 @@ from cib.document import Document
 from manage.simulation.status_document import write_changes
 from pengine.scheduler import schedule
 from pengine.simulation.carry_out import simulate
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument, unpack
 from tests.property.pengine.test_successive import move_node, patch_to, told
 from tests.seeds import FULL, try_seeds
@@ -81,7 +81,7 @@ def follow(seed: int) -> int:
     """Compare the decisions about a cluster while it lives; return how often something was left out."""
     chance = Random(seed)
     document = cluster(chance)
-    live, decisions = LiveDocument(Document.from_bytes(document.to_bytes()), as_run=True), SuccessiveDecisions()
+    live, decisions = LiveDocument(Document.from_bytes(document.to_bytes()), as_run=True), IncrementalScheduler()
     taken_out: list[etree._Element] = []
     shorter = 0
     for number in range(STEPS):
@@ -96,7 +96,7 @@ def follow(seed: int) -> int:
             write_changes(after.root, simulate(whole.cluster, whole.graph).changes)
         else:
             disturb(after, chance, taken_out)
-        live.take(patch_to(document, after))
+        live.update(patch_to(document, after))
         document = after
     return shorter
 

@@ -16,7 +16,7 @@ from cib.errors import CibError
 from manage.simulation.status_document import write_changes
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.carry_out import simulate
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones
@@ -111,7 +111,7 @@ def follow(seed: int) -> int:
     """Compare the decisions about a random cluster while it lives; return how many resources were left out."""
     chance = Random(seed)
     document = with_room(seed, chance)
-    live, decisions, shorter = LiveDocument(Document.from_bytes(document.to_bytes())), SuccessiveDecisions(), 0
+    live, decisions, shorter = LiveDocument(Document.from_bytes(document.to_bytes())), IncrementalScheduler(), 0
     for number in range(STEPS):
         try:
             state = unpack(Document.from_bytes(document.to_bytes()))
@@ -134,7 +134,7 @@ def follow(seed: int) -> int:
         else:
             disturb(after, chance, number)
         try:
-            live.take(patch_to(document, after))
+            live.update(patch_to(document, after))
         except CibError:
             return shorter
         document = after

@@ -14,7 +14,7 @@ import pytest
 
 from manage.simulation.summary import summarize, summary_lines
 from manage.simulation.text import event_lines
-from pengine.explain.unmet import unmet_reasons
+from pengine.explain.unmet import unrunnable_notices
 from pengine.graph import Graph
 from pengine.run.working import Cluster
 from pengine.scheduler import decide, score_lines
@@ -36,7 +36,7 @@ def play(text: str) -> str:
     decide(cluster)
     graph = build_graph(cluster)
     shown = [line for words in given.shown for line in _shown(words, cluster, graph)]
-    unmet = [f"unmet: {reason}" for reason in unmet_reasons(cluster)]
+    unmet = [f"unmet: {reason}" for reason in unrunnable_notices(cluster)]
     summary = [line.strip(" *") for line in summary_lines(summarize(cluster))]
     simulation = simulate(cluster, graph)
     assert simulation.complete, "the graph can't be carried out"

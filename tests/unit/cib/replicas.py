@@ -8,7 +8,7 @@ from cib.document import Document
 from cib.operations import Validator
 from cib.replica import Replica, ReplicaSettings
 from cib.replica_messages import Outcome, ReplicaMessage
-from cib.replication.apart import ApartWork, Examine, PatchCopy, ReadDocument, TryOut, work_apart
+from cib.replication.apart import BackgroundWork, Examine, PatchCopy, ReadDocument, TryOut, run_background_work
 from cib.replication.events import (
     Adopt,
     Changed,
@@ -42,7 +42,7 @@ class Node:
         self.apart_from = 0 if large else 256 * 1024
         self.try_from = 0 if tries else 64 * 1024
         self.validator = validator
-        self.apart: deque[ApartWork] = deque()
+        self.apart: deque[BackgroundWork] = deque()
         self.apart_is_slow = False
         self.name = name
         self.incarnation = 0
@@ -208,7 +208,7 @@ class Cluster:
         node = self[name]
         if not node.apart:
             return False
-        self.give(name, work_apart(node.apart.popleft(), node.validator))
+        self.give(name, run_background_work(node.apart.popleft(), node.validator))
         return True
 
     def deliver(self, sender: str, receiver: str) -> bool:

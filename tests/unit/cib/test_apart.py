@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from cib import status
-from cib.document import Document, laid_out
+from cib.document import Document, pretty_printed
 from cib.replica_messages import Update
 from cib.replication import history
-from cib.replication.apart import DocumentRead, Examined, PatchCopy, ReadDocument, work_apart
+from cib.replication.apart import DocumentRead, Examined, PatchCopy, ReadDocument, run_background_work
 from cib.replication.events import Adopt, AdoptionEnded, ClientWrite, RoleChanged
 from cib.requests import Request
 from cib.schema import validate
@@ -191,7 +191,7 @@ def test_a_member_that_reads_the_dcs_document_misses_nothing_that_comes_meanwhil
     cluster["n2"].apart_is_slow = False
     cluster.run()
 
-    assert cluster["n2"].replica.in_step
+    assert cluster["n2"].replica.in_sync
     assert not cluster["n2"].kept_aside
     assert cluster.answer("n1", change).kept_on == 2
     assert len(cluster.digests()) == 1
@@ -206,7 +206,7 @@ def test_a_member_whose_configuration_came_out_otherwise_asks_for_the_document(c
     options = damaged.root.find("configuration/crm_config")
     assert options is not None
     damaged.set_attribute(options, "damaged", "yes")
-    damaged.forget_journal()
+    damaged.clear_journal()
     cluster.run()
     assert len(cluster["n2"].kept_aside) == 1
     assert len(cluster.digests()) == 1
@@ -221,7 +221,7 @@ def test_an_adoption_ends_when_the_document_was_read_or_cannot_be() -> None:
         point = history.start(Document.from_bytes(data).version, "d") if ok else node.replica.point
         asked = node.replica.handle(Adopt(data, point), Milliseconds(0))
         assert [type(effect) for effect in asked] == [ReadDocument]
-        answer = work_apart(asked[0], None)  # type: ignore[arg-type]
+        answer = run_background_work(asked[0], None)  # type: ignore[arg-type]
         assert AdoptionEnded(ok) in node.replica.handle(answer, Milliseconds(0))
         assert node.replica.document.version.epoch == (7 if ok else 0)
 
@@ -232,7 +232,7 @@ def test_an_adoption_is_given_up_when_its_term_ends() -> None:
     point = history.start(Document.from_bytes(data).version, "d")
     (asked,) = node.replica.handle(Adopt(data, point), Milliseconds(0))
     node.replica.handle(RoleChanged("none"), Milliseconds(0))
-    assert node.replica.handle(work_apart(asked, None), Milliseconds(0)) == []  # type: ignore[arg-type]
+    assert node.replica.handle(run_background_work(asked, None), Milliseconds(0)) == []  # type: ignore[arg-type]
     assert node.replica.document.version.epoch == 0
 
 
@@ -275,7 +275,7 @@ def test_a_document_in_one_line_is_laid_out_on_its_way_to_the_disk(tmp_path: Pat
     cluster.form("n1")  # kept anew under the next stamp
     (persist,) = cluster["n1"].persists
     document = cluster["n1"].replica.document
-    assert laid_out(persist.document) == document.to_disk_bytes()
+    assert pretty_printed(persist.document) == document.to_disk_bytes()
     store = Store.open(tmp_path, validate)
     store.perform(persist)
     assert (tmp_path / "cib.xml").read_bytes() == document.to_disk_bytes()
@@ -294,7 +294,7 @@ def test_messages_that_come_while_a_document_is_read_are_bounded(cluster: Cluste
         cluster.run()
     cluster["n2"].apart_is_slow = False
     cluster.run(for_ms=5_000)
-    assert cluster["n2"].replica.in_step
+    assert cluster["n2"].replica.in_sync
     assert len(cluster.digests()) == 1
 
 

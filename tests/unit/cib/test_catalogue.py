@@ -11,7 +11,7 @@ import pytest
 import pengine
 from bench.generated import mixed
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS, OPTION_BY_NAME
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.in_force import EffectiveOptions
 from cib.catalogue.problems import problem
 from cib.catalogue.resource_meta import CLONE_META, GROUP_META, META_BY_NAME, RESOURCE_META
 from cib.catalogue.setting import Setting
@@ -86,4 +86,4 @@ def test_a_meta_attribute_that_is_set_to_its_default_changes_nothing(kind: str, 
 @pytest.mark.parametrize("name", ["batch-limit", "migration-limit", "stonith-max-attempts"])
 def test_a_limit_can_be_infinite(name: str) -> None:
     assert problem(OPTION_BY_NAME[name], "INFINITY") == ""
-    assert OptionsInForce({name: "INFINITY"}).integer(name) == 1_000_000
+    assert EffectiveOptions({name: "INFINITY"}).integer(name) == 1_000_000

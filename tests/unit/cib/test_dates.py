@@ -13,9 +13,9 @@ from cib.values.date_forms import (
     SECONDS,
     WEEK,
     duration_text,
+    format_instant,
     parse_duration,
     parse_period,
-    written,
 )
 from cib.values.dates import Duration, add_duration, fixed_zone, parse_instant, parse_moment
 from cib.values.scalars import ValueFormatError
@@ -42,7 +42,7 @@ NOW = parse_instant("2026-03-02 12:00Z")
     ],
 )
 def test_a_date_may_be_written_in_many_forms(text: str, calendar: str) -> None:
-    assert written(parse_instant(text, UTC, NOW)) == calendar
+    assert format_instant(parse_instant(text, UTC, NOW)) == calendar
 
 
 @pytest.mark.parametrize(
@@ -58,9 +58,9 @@ def test_what_the_calendar_or_the_clock_does_not_have_is_refused(text: str) -> N
 
 def test_a_date_without_a_time_begins_in_utc_and_a_time_without_an_offset_where_the_machine_is() -> None:
     zone = local_zone("Europe/Berlin")
-    assert written(parse_instant("2020-01-01", zone)) == "2020-01-01 00:00:00Z"
-    assert written(parse_instant("2020-01-01 00:00", zone)) == "2019-12-31 23:00:00Z"
-    assert written(*parse_moment("2020-07-01 12:00", zone)) == "2020-07-01 12:00:00 +02:00"
+    assert format_instant(parse_instant("2020-01-01", zone)) == "2020-01-01 00:00:00Z"
+    assert format_instant(parse_instant("2020-01-01 00:00", zone)) == "2019-12-31 23:00:00Z"
+    assert format_instant(*parse_moment("2020-07-01 12:00", zone)) == "2020-07-01 12:00:00 +02:00"
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ def test_a_date_without_a_time_begins_in_utc_and_a_time_without_an_offset_where_
     ],
 )
 def test_an_instant_is_shown_in_each_form(form: str, text: str) -> None:
-    assert written(parse_instant("2009-01-01"), fixed_zone(-3600), form) == text
+    assert format_instant(parse_instant("2009-01-01"), fixed_zone(-3600), form) == text
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_an_instant_is_shown_in_each_form(form: str, text: str) -> None:
     ],
 )
 def test_a_duration_leads_to_another_date(start: str, duration: str, end: str) -> None:
-    assert written(add_duration(parse_instant(start), parse_duration(duration))) == f"{end} 00:00:00Z"
+    assert format_instant(add_duration(parse_instant(start), parse_duration(duration))) == f"{end} 00:00:00Z"
 
 
 def test_hours_pass_while_clocks_are_changed_but_a_day_later_they_show_the_same() -> None:
@@ -124,7 +124,7 @@ def test_what_is_no_duration_is_refused(text: str) -> None:
 def test_a_period_has_two_dates_or_one_and_a_duration() -> None:
     def period(text: str) -> tuple[str, str]:
         (start, _), (end, _) = parse_period(text, UTC, NOW)
-        return written(start), written(end)
+        return format_instant(start), format_instant(end)
 
     february = ("2005-02-09 00:00:00Z", "2005-03-09 00:00:00Z")
     assert period("2005-040/2005-068") == february

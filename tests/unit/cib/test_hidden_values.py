@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cib.access.lists import Subject
-from cib.access.reports import told_to
+from cib.access.reports import filter_error
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.requests import Request
@@ -20,7 +20,7 @@ def test_a_hidden_value_is_withheld_from_a_reworded_error(attribute):
 
     def shown_after(sent):
         request = Request("create", "constraints", xml=sent.encode())
-        return told_to(Subject("ann"), Document.from_bytes(DENIED.encode()), [request], error).reports
+        return filter_error(Subject("ann"), Document.from_bytes(DENIED.encode()), [request], error).reports
 
     wrong = constraint(**{attribute: "classified"})
     invalid = DENIED.replace("<constraints/>", "<constraints></constraints>").replace(

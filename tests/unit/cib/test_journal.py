@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 from cib.disk.files import Files
-from cib.disk.journal import JOURNAL, ROOM_BYTES
+from cib.disk.journal import JOURNAL, PREALLOCATED_BYTES
 from cib.replication.events import Persisted, PersistFailed
 from cib.store import Store
 from tests.unit.cib.test_store import Writer, nothing_wrong
@@ -34,7 +34,7 @@ def test_a_change_goes_into_a_file_that_is_long_enough_already(tmp_path: Path) -
     store.perform(writer.change("a"))
     store.perform(writer.change("b"), journal=True)
     length, created = (tmp_path / JOURNAL).stat().st_size, files.created
-    assert length > ROOM_BYTES
+    assert length > PREALLOCATED_BYTES
     for name in "cdef":
         store.perform(writer.change(name), journal=True)
     assert ((tmp_path / JOURNAL).stat().st_size, files.created) == (length, created)
@@ -49,7 +49,7 @@ def test_a_longer_journal_than_there_is_room_for_grows(tmp_path: Path) -> None:
     writer = Writer(store)
     store.perform(writer.change("a"))
     for number in range(5):
-        store.perform(writer.change(str(number) * (ROOM_BYTES // 2)), journal=True)
+        store.perform(writer.change(str(number) * (PREALLOCATED_BYTES // 2)), journal=True)
     assert Store.open(tmp_path, nothing_wrong).point == writer.point
 
 
@@ -64,7 +64,7 @@ def test_what_the_journal_of_a_full_disk_still_took_is_safe_and_more_is_refused(
     assert store.perform(kept, journal=True) == Persisted(kept.token)
     assert not store.catch_up()
     assert not store.catch_up()
-    [told] = store.take_notes()
+    [told] = store.pop_notes()
     assert f"{JOURNAL} has what is missing in it: No space left on device" in told.text
     assert Store.open(tmp_path, nothing_wrong).point == kept.point
     assert isinstance(store.perform(writer.change("d"), journal=True), PersistFailed)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cib.disk.moved_values import moved_values, without_values
+from cib.disk.moved_values import redact_secrets, secret_pairs
 
 PAIR = (b"a-pw", b"passwd")
 
@@ -12,8 +12,8 @@ def test_only_pairs_whose_whole_value_is_the_mark_are_found() -> None:
         b'<cib remark="lrm://"><nvpair id="a-pw" name="passwd" value="lrm://"/><nvpair value="lrm://" name="b" id="b"/>'
         b'<nvpair id="c" name="lrm://" value="d"/><nvpair id="d" name="d" value="see lrm://"/></cib>'
     )
-    assert moved_values(document) == {PAIR, (b"b", b"b")}
-    assert moved_values(b"<cib/>") == frozenset()
+    assert secret_pairs(document) == {PAIR, (b"b", b"b")}
+    assert secret_pairs(b"<cib/>") == frozenset()
 
 
 @pytest.mark.parametrize(
@@ -33,4 +33,4 @@ def test_only_pairs_whose_whole_value_is_the_mark_are_found() -> None:
 def test_nothing_but_the_value_of_the_pair_is_changed(before: bytes, after: bytes) -> None:
     other = b'<a id="x" value="y"/>'
     for data, cleaned in ((before, after), (other + before + other + before, other + after + other + after)):
-        assert without_values(b"<cib>" + data + b"</cib>", frozenset({PAIR})) == b"<cib>" + cleaned + b"</cib>"
+        assert redact_secrets(b"<cib>" + data + b"</cib>", frozenset({PAIR})) == b"<cib>" + cleaned + b"</cib>"

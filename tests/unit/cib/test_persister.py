@@ -14,8 +14,8 @@ def configuration(epoch):
 
 def test_change_made_during_a_write_is_stored_only_by_the_next_write():
     persister = Persister(None, Mock(retry_ms=1000))
-    (first,) = persister.keep(*configuration(1), None)
-    assert persister.keep(*configuration(2), None) == []
+    (first,) = persister.persist(*configuration(1), None)
+    assert persister.persist(*configuration(2), None) == []
 
     (second,) = persister.persisted(first.token, *configuration(2))
     assert persister.kept.version.epoch == 1

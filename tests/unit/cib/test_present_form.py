@@ -10,7 +10,7 @@ from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.tree.xml import Element, parse_cib, serialise
-from cib.upgrade.present_form import in_present_form, present_form
+from cib.upgrade.present_form import upgrade_in_memory, upgrade_with_status
 
 OLD = """
 <cib validate-with="pacemaker-1.2" admin_epoch="0" epoch="1" num_updates="0">
@@ -49,7 +49,7 @@ def old(text: str = OLD) -> Element:
 def test_former_options_get_their_present_names_in_a_copy() -> None:
     root = old()
     before = serialise(root)
-    form = present_form(root)
+    form = upgrade_in_memory(root)
     assert serialise(root) == before
     assert form.root.find("configuration/rsc_defaults/meta_attributes/nvpair[@name='resource-stickiness']") is not None
     assert [report.text for report in form.changes] == [
@@ -58,19 +58,19 @@ def test_former_options_get_their_present_names_in_a_copy() -> None:
 
 
 def test_the_status_goes_with_the_copy_where_it_is_wanted() -> None:
-    assert in_present_form(old()).root.find("status/node_state") is not None
+    assert upgrade_with_status(old()).root.find("status/node_state") is not None
 
 
 @pytest.mark.parametrize("version", ["pacemaker-2.10", "pacemaker-3.0", "none"])
 def test_a_document_without_former_options_is_used_as_it_is(version: str) -> None:
     sections = "<configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/>"
     root = old(f'<cib validate-with="{version}" admin_epoch="0" epoch="1" num_updates="0">{sections}</cib>')
-    assert present_form(root).root is root
+    assert upgrade_in_memory(root).root is root
 
 
 def test_an_old_document_that_cannot_be_upgraded_is_refused() -> None:
     with pytest.raises(SchemaError, match=r"configuration of pacemaker-1.2 can't be used") as caught:
-        present_form(old(OLD.replace("<constraints/>", "<constraints><nonsense/></constraints>")))
+        upgrade_in_memory(old(OLD.replace("<constraints/>", "<constraints><nonsense/></constraints>")))
     assert "nonsense" in caught.value.details[0]
 
 

@@ -41,19 +41,19 @@ class Measured:
 def test_results_that_take_the_place_of_others_may_come_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
     measured, space, small = Measured(monkeypatch), SizeLimit(LIMIT), document(1000)
     for number in range(100_000):
-        space.take(1000, small, Milliseconds(number))
+        space.reserve(1000, small, Milliseconds(number))
     assert 1 < measured.times < 12
 
 
 def test_a_document_that_is_full_is_refused_and_measured_once_in_a_while(monkeypatch: pytest.MonkeyPatch) -> None:
     measured, space, large = Measured(monkeypatch), SizeLimit(LIMIT), document(15 * MIB)
-    space.take(MIB // 2, large, Milliseconds(0))
+    space.reserve(MIB // 2, large, Milliseconds(0))
     for number in range(1000):
         with pytest.raises(InvalidRequestError, match=r"14 MiB with its status; .* the room above 15"):
-            space.take(MIB, large, Milliseconds(number))
+            space.reserve(MIB, large, Milliseconds(number))
     assert measured.times == 1
-    space.take(0, large, Milliseconds(1000))  # something is deleted
-    space.take(MIB, document(MIB), Milliseconds(MEASURE_EVERY_MS))
+    space.reserve(0, large, Milliseconds(1000))  # something is deleted
+    space.reserve(MIB, document(MIB), Milliseconds(MEASURE_EVERY_MS))
     assert measured.times == 2
 
 

@@ -13,7 +13,7 @@ from cib.errors import CibError
 from cib.operations import Validator
 from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
 from cib.replication.history import HistoryPoint, Stamp, confirm, extend
-from cib.store import DOCUMENT, KEPT_MAX, RECORD, Store, reason_of
+from cib.store import CONFLICTING_COPIES_MAX, DOCUMENT, RECORD, Store, reason_of
 from cib.typed.initial import empty_document
 from cib.values.reports import Report
 from tests.unit.cib.recorded_files import RecordedFiles, remains
@@ -286,7 +286,7 @@ def test_a_change_of_the_file_while_the_cluster_runs_is_kept_aside_and_told() ->
     writer = Writer(store)
     edited(files, b'description="a"', b'description="by hand"')
     store.perform(writer.change("b"))
-    [note] = store.take_notes()
+    [note] = store.pop_notes()
     assert "crm configure load replace" in note.text
     assert "cibadmin --replace" in note.text
     assert b"by hand" in (store.read_kept(store.divergences()[0].name) or b"")
@@ -318,7 +318,7 @@ def test_a_full_disk_is_told_and_leaves_a_usable_directory(failing_at: int) -> N
     assert again.origin is DocumentOrigin.OURS
     assert isinstance(store.perform(writer.change("c")), Persisted)
     assert b'description="c"' in broken.content[DOCUMENT]
-    assert store.take_notes() == [], "what half a write of ours left is nobody's edit"
+    assert store.pop_notes() == [], "what half a write of ours left is nobody's edit"
     assert store.divergences() == ()
 
 
@@ -397,7 +397,7 @@ def test_a_node_whose_directory_cannot_be_made_goes_on_from_memory_until_it_can(
     (tmp_path / "state").write_text("where the state directory should be")
     store = Store.open(tmp_path / "state" / "cib", nothing_wrong)
     assert not store.is_kept
-    [note] = store.take_notes()
+    [note] = store.pop_notes()
     assert f"the directory {tmp_path}/state/cib is missing and cannot be made" in note.text
     assert "going on from memory" in note.text
     assert "may be fenced" in note.text
@@ -438,10 +438,10 @@ def test_archives_and_kept_documents_are_limited() -> None:
     files = written(*[f"r{number}" for number in range(120)])
     assert len([name for name in files.content if name.endswith(".raw")]) == 100
     store = opened(files)
-    for number in range(KEPT_MAX + 5):
+    for number in range(CONFLICTING_COPIES_MAX + 5):
         store.perform(Diverged(b"<cib/>", store.point, f"reason {number}"))
-    assert len(store.divergences()) == KEPT_MAX
-    assert store.divergences()[0].reason == f"reason {KEPT_MAX + 4}"
+    assert len(store.divergences()) == CONFLICTING_COPIES_MAX
+    assert store.divergences()[0].reason == f"reason {CONFLICTING_COPIES_MAX + 4}"
 
 
 def test_the_files_on_a_real_disk_can_be_read_again(tmp_path: Path) -> None:

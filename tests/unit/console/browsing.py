@@ -7,11 +7,11 @@ from pathlib import Path
 from starlette.testclient import TestClient
 
 from console.document_source import FileOrigin
-from console.page_thread import Engine
-from console.picture import Watcher
+from console.page_thread import PageThread
+from console.picture import SnapshotCache
 from console.web.application import application
 from console.web.guard import RequestGuard
-from console.web.own_login import OwnAuthenticator
+from console.web.own_login import LocalAuthenticator
 
 HOST = "127.0.0.1:7630"
 
@@ -22,8 +22,8 @@ class Browser(TestClient):
     def __init__(self, path: Path, document: str, *, enters: bool = True) -> None:
         path.write_text(document, encoding="utf-8")
         self.words: list[str] = []
-        entrance = OwnAuthenticator(Watcher(FileOrigin(path, "now.xml")), "pk", self.words.append)
-        super().__init__(RequestGuard(application(Engine()), [HOST], entrance), f"http://{HOST}")
+        entrance = LocalAuthenticator(SnapshotCache(FileOrigin(path, "now.xml")), "pk", self.words.append)
+        super().__init__(RequestGuard(application(PageThread()), [HOST], entrance), f"http://{HOST}")
         if enters:
             assert self.get(f"/enter/{self.words[-1]}").status_code == 200
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 def settle(controller: Controller) -> None:
     """Do all that there is to be done."""
     copy = StatusCopy("the cluster", controller.document.encode())
-    if copy.carry_out():
+    if copy.run_transition():
         controller.change(copy.document.decode())
 
 

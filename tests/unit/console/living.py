@@ -14,20 +14,20 @@ import httpx2
 import msgspec
 from msgspec.structs import replace
 
-from cib.access.lists import Subject, access_for, part_for
+from cib.access.lists import Subject, access_for, restrictions_for
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
-from console.page_thread import Engine
+from console.page_thread import PageThread
 from console.privileged.client import PrivilegedClient
 from console.privileged.connections import Connections
-from console.privileged.logins import People
-from console.privileged.questions import SocketQuestions
+from console.privileged.logins import SessionManager
+from console.privileged.questions import RequestHandler
 from console.web.application import application
 from console.web.guard import LoginQuotas, RequestGuard
 from console.web.login import NodeAuthenticator
 from console.web.other_consoles import Peers
-from console.web.subjects import Subjects
+from console.web.subjects import Subscriptions
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
 from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident
@@ -174,7 +174,7 @@ class Controller:
         if document is None or access is None:
             return CibContent(number, self.document.encode())
         try:
-            return CibContent(number, access.readable(document).to_bytes(), part_for(document, access.subject))
+            return CibContent(number, access.readable(document).to_bytes(), restrictions_for(document, access.subject))
         except CibError as error:
             return Failed(number, error.rc, error.text, error.details)
 
@@ -201,7 +201,9 @@ class Nobody(Peers):
 class House:
     """What a test needs of it."""
 
-    def __init__(self, controller: Controller, people: People, connections: Connections, subjects: Subjects) -> None:
+    def __init__(
+        self, controller: Controller, people: SessionManager, connections: Connections, subjects: Subscriptions
+    ) -> None:
         self.controller, self.people, self.connections, self.subjects = controller, people, connections, subjects
         self.guard: RequestGuard
         self.privileged: PrivilegedClient
@@ -228,13 +230,13 @@ async def house(
     (directory / "users").chmod(0o600)
     controller = Controller(document)
     await controller.start(directory)
-    people, connections = People(directory), Connections(door or directory / "crmd.socket")
+    people, connections = SessionManager(directory), Connections(door or directory / "crmd.socket")
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     notes: list[Note] = []
     places = NodeDirectories(directory, directory, directory, directory)
-    answering = asyncio.create_task(SocketQuestions(people, connections, places, notes.append).answer(ours))
-    privileged, engine = PrivilegedClient(theirs), Engine()
-    subjects = Subjects("n1", privileged, engine, Peers(privileged, port) if port else Nobody(privileged, 0))
+    answering = asyncio.create_task(RequestHandler(people, connections, places, notes.append).answer(ours))
+    privileged, engine = PrivilegedClient(theirs), PageThread()
+    subjects = Subscriptions("n1", privileged, engine, Peers(privileged, port) if port else Nobody(privileged, 0))
     found = House(controller, people, connections, subjects)
     found.guard, found.notes, found.privileged = (
         RequestGuard(application(engine), (), NodeAuthenticator(privileged, subjects), LoginQuotas(requests_per_s)),

@@ -18,9 +18,9 @@ from starlette.testclient import TestClient
 from uvicorn import Server
 
 from cib.document import Document
-from console.document_source import Contact, FileOrigin
-from console.page_thread import Engine
-from console.picture import Watcher
+from console.document_source import ConnectionStatus, FileOrigin
+from console.page_thread import PageThread
+from console.picture import SnapshotCache
 from console.privileged.root_files import NoSuchFile, RootFiles
 from console.web.application import application
 from console.web.guard import RequestGuard
@@ -71,9 +71,11 @@ class Node(TestClient):
         self._versions = 0
         self._library = RootFiles(NodeDirectories(*[self.directory] * 4))
         origin = FileOrigin(self.cib, name)
-        origin.contact = Contact(name, int(time.time()), False)  # type: ignore[misc, assignment]
-        self._visitor = RequestContext(Watcher(origin), "root", connect=self._connect, read=self._read, ask=self._ask)
-        self.guarded = RequestGuard(application(Engine()), (), self)
+        origin.contact = ConnectionStatus(name, int(time.time()), False)  # type: ignore[misc, assignment]
+        self._visitor = RequestContext(
+            SnapshotCache(origin), "root", connect=self._connect, read=self._read, ask=self._ask
+        )
+        self.guarded = RequestGuard(application(PageThread()), (), self)
         super().__init__(self.guarded, f"http://{HOST}")
 
     async def let_in(self, request: Request) -> RequestContext | Response:

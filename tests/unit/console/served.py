@@ -72,7 +72,7 @@ class Served:
 
     def way_in(self) -> str:
         """An address that lets in root, once."""
-        return f"{self.address}/enter/{self.do(self.here.people.new_word, int(time.time()))}"
+        return f"{self.address}/enter/{self.do(self.here.people.new_login_code, int(time.time()))}"
 
 
 def log_in(window: Window, password: str = PASSWORD, user: str = "alice") -> None:

@@ -25,7 +25,7 @@ USERS = user_line("alice", "a") + user_line("bob", "b") + f"alice token {DIGEST}
 
 async def entered(here: House, browser: httpx2.AsyncClient, user: str = "root") -> None:
     if user == "root":
-        await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+        await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
     else:
         await browser.post("/login", data={"user": user, "password": user[0]}, headers=FROM_HERE)
 

@@ -15,10 +15,10 @@ def test_cache_lifetime_is_proportional_to_cost() -> None:
         return count[0]
 
     rests = AnswerCache(lambda: now[0], lambda: busy[0])
-    assert [rests.of("quick", lambda: find_out(0.01)) for _ in "123"] == [1, 2, 3]
-    assert [rests.of("slow", lambda: find_out(0.5)) for _ in "123"] == [4, 4, 4]
+    assert [rests.get("quick", lambda: find_out(0.01)) for _ in "123"] == [1, 2, 3]
+    assert [rests.get("slow", lambda: find_out(0.5)) for _ in "123"] == [4, 4, 4]
     now[0] += 0.5 * cluster_history.RESTS
-    assert rests.of("slow", lambda: find_out(0.5)) == 5
+    assert rests.get("slow", lambda: find_out(0.5)) == 5
     for name in range(cluster_history.KEPT_MAX):
-        rests.of(name, lambda: find_out(0.5))
-    assert rests.of("slow", lambda: find_out(0.5)) == count[0]
+        rests.get(name, lambda: find_out(0.5))
+    assert rests.get("slow", lambda: find_out(0.5)) == count[0]

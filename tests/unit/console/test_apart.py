@@ -9,14 +9,14 @@ import time
 import pytest
 
 from console.actions import side_process
-from console.actions.side_process import Apart
-from console.page_thread import Engine
+from console.actions.side_process import ForkedWorker
+from console.page_thread import PageThread
 from manage.ground.failure import Failure
 
 
 def ask(work):
     async def play() -> list[int]:
-        return await Apart(Engine(), list[int]).run(lambda: work)
+        return await ForkedWorker(PageThread(), list[int]).run(lambda: work)
 
     return asyncio.run(play())
 
@@ -48,7 +48,7 @@ def test_the_child_closes_inherited_descriptors() -> None:
     ours, theirs = os.pipe()
 
     async def play() -> bytes:
-        working = asyncio.create_task(Apart(Engine(), list[int]).run(lambda: lambda: time.sleep(1000)))
+        working = asyncio.create_task(ForkedWorker(PageThread(), list[int]).run(lambda: lambda: time.sleep(1000)))
         await asyncio.sleep(0.1)
         os.close(theirs)
         try:

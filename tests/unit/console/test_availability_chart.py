@@ -4,7 +4,7 @@ import time
 from pathlib import Path
 
 from console.answers.availability_chart import SERVICES_MAX, availability_chart
-from console.answers.incidents import told
+from console.answers.incidents import incident_view
 from crmd.incidents.records import Outage
 from manage.history.incidents import Incidents
 from tests.unit.console.clusters import WELL
@@ -32,9 +32,9 @@ def test_only_the_worst_services_are_charted() -> None:
 
 def test_an_ongoing_outage_leads_the_summary_and_has_no_recovery() -> None:
     incident = failover(10_000, 2000, "web", "job")
-    assert told(incident, HOUR_MS).impact == "2 services were down"
+    assert incident_view(incident, HOUR_MS).impact == "2 services were down"
     incident.outages.append(Outage("db", 8000, 11_000))
-    view = told(incident, HOUR_MS)
+    view = incident_view(incident, HOUR_MS)
     assert view.impact == "db is still down"
     assert view.timeline[1:] == [(11, "n2 fenced", 1), (14, "web and job recovered on n1", 1)]
 

@@ -18,7 +18,7 @@ def test_each_cluster_shows_its_health_or_a_connection_error(tmp_path: Path) -> 
 
     async def play() -> None:
         async with served(tmp_path) as (here, port), here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             assert "No other clusters are configured" in await Person(browser).opens("/clusters")
             (tmp_path / "users").write_text(USERS)
             with socket.socket() as closed:

@@ -9,7 +9,7 @@ import pytest
 
 from cib.tree.xml import to_canonical
 from console.drafts.editing import VIEWS, OpenedObject, form, lines, save, xml
-from console.drafts.forms import thing_of
+from console.drafts.forms import parse_element
 from manage.agents.metadata import read_metadata
 from manage.configuration.load_objects import replace_objects
 from manage.configuration.show import select, text_of
@@ -31,7 +31,7 @@ def test_saving_an_unchanged_form_changes_nothing(path: Path) -> None:
     copy = WorkingCopy.from_bytes(path.read_bytes())
     before = to_canonical(copy.cib)
     for element in copy.objects():
-        there = OpenedObject(element, thing_of(element))
+        there = OpenedObject(element, parse_element(element))
         parts = form(copy, there, known)
         for view in VIEWS if parts else VIEWS[1:]:
             given = {field.name: field.value for part in parts for field in (*part.fields, *part.more)}

@@ -48,7 +48,7 @@ def test_applying_a_draft_respects_the_acl(tmp_path: Path) -> None:
             here.browser() as root,
             here.browser() as bob,
         ):
-            await root.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await root.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             await bob.post("/login", data={"user": "bob", "password": "b", "to": "/"}, headers=FROM_HERE)
             told = await changes(bob, "object=web_site", meta__priority="7")
             assert told.startswith("Done: Apply the draft of web_site"), told

@@ -55,7 +55,7 @@ def at_night(
     async def night() -> None:
         async with house(directory, document) as here, here.browser() as browser:
             here.controller.fencings = fencings
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             await play(here, Person(browser))
 
     asyncio.run(night())

@@ -8,7 +8,7 @@ import weakref
 
 import pytest
 
-from console.page_thread import SLACK, Engine
+from console.page_thread import SLACK, PageThread
 
 
 class Circle:
@@ -23,7 +23,7 @@ def test_garbage_is_collected_after_memory_grows(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr("sys.getallocatedblocks", lambda: next(sizes))
 
     async def play() -> None:
-        engine = Engine()
+        engine = PageThread()
         kept = weakref.ref(await engine.run(Circle))
         assert await engine.run(lambda: kept() is not None)  # nothing has grown yet
         await engine.run(lambda: None)

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from bench.generated import mixed
-from console.answers.remedies import way
+from console.answers.remedies import remedy_view
 from console.answers.wording import begun
 from console.document_source import FileOrigin
-from console.picture import Watcher
+from console.picture import SnapshotCache
 from crmd.incidents.records import Incident, Outage, Step
 from crmd.messages import FenceRecord
 from manage.ground.remedy import advise
-from manage.status.served import read_served
+from manage.status.served import read_status_with_services
 from pengine.wire import Seen
 from stonith.messages import FencingState
 from tests.unit.console.browsing import Browser
@@ -123,13 +123,13 @@ def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path
     monkeypatch.setattr("console.cluster_feed.OUTLINE_S", 0.01)
 
     def becomes(here: House, document: str) -> None:
-        status = read_served(document.encode())
+        status = read_status_with_services(document.encode())
         here.controller.document, here.controller.seen = document, Seen(str(hash(document)), tuple(status.services))
 
     async def night() -> None:
         async with house(tmp_path, WELL) as here, here.browser() as browser:
             becomes(here, WELL)
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             person = Person(browser)
             told = await person.opens("/")
             assert told.startswith("All services are running The configuration was not checked")
@@ -157,7 +157,7 @@ def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path
 )  # fmt: skip
 def test_remedies_separate_the_instruction_from_the_command(tmp_path: Path, given, sentence, command) -> None:
     (tmp_path / "cib.xml").write_text(WELL)
-    found = way(Watcher(FileOrigin(tmp_path / "cib.xml", "a file")).picture(), given)
+    found = remedy_view(SnapshotCache(FileOrigin(tmp_path / "cib.xml", "a file")).snapshot(), given)
     assert (found.sentence, found.command) == (sentence, command)
 
 

@@ -11,11 +11,11 @@ from cib.patches.patch import Create, Delete, Patch
 from console.answers.last_operations import events
 from console.answers.nodes import nodes
 from console.answers.resources import rows
-from console.document_source import FileOrigin, Reading
-from console.picture import NEWEST, Picture, Watcher
-from manage.status.followed_document import FollowedDocument
+from console.document_source import FileOrigin, LoadedCib
+from console.picture import NEWEST, Snapshot, SnapshotCache
+from manage.status.followed_document import IncrementalState
 from manage.status.health import findings
-from pengine.local_zone import zone_here
+from pengine.local_zone import process_zone
 from tests.unit.console.clusters import AT, SICK, WELL, cluster, node, operation
 
 STARTING = operation("job", "start", 193).replace('op-status="0"', 'op-status="-1"').replace("last_failure", "last")
@@ -30,17 +30,17 @@ DOCUMENTS = {
 }
 
 
-def picture_of(path: Path, document: str) -> Picture:
+def picture_of(path: Path, document: str) -> Snapshot:
     """What the console sees."""
     path.write_text(document, encoding="utf-8")
-    return Watcher(FileOrigin(path, "now.xml")).picture()
+    return SnapshotCache(FileOrigin(path, "now.xml")).snapshot()
 
 
 @pytest.mark.parametrize("name", DOCUMENTS)
 def test_the_summary_matches_the_full_status(tmp_path: Path, name: str) -> None:
     picture, other = (picture_of(tmp_path / "cib.xml", DOCUMENTS[name]) for _ in range(2))
-    glance, whole = picture.glance, other.status
-    whole.services = other.glance.services
+    glance, whole = picture.brief_status, other.status
+    whole.services = other.brief_status.services
     assert glance.under_way == whole.under_way
     assert glance.failures == whole.failures
     assert findings(glance, [], []) == findings(whole, [], [])
@@ -55,23 +55,25 @@ def test_the_summary_matches_the_full_status(tmp_path: Path, name: str) -> None:
 
 def test_plans_do_not_depend_on_earlier_queries(tmp_path: Path) -> None:
     looked, fresh = (picture_of(tmp_path / "cib.xml", DOCUMENTS["lost"]) for _ in range(2))
-    assert looked.glance.nodes
+    assert looked.brief_status.nodes
     assert looked.plans == fresh.plans != []
 
 
 @pytest.mark.parametrize("situation", ["idle", "lost"])
 def test_incremental_and_full_scheduling_agree(tmp_path: Path, situation: Situation) -> None:
     document = mixed(3, 20, situation, fencing=True)
-    followed = FollowedDocument(document.encode(), zone_here())
+    followed = IncrementalState(document.encode(), process_zone())
     path = "/cib/status/node_state[@id='1']"
     for standby in ("on", "off"):
         pair = f'<nvpair id="status-1-standby" name="standby" value="{standby}"/>'
         pairs = f'<instance_attributes id="y">{pair}</instance_attributes>'
         inside = f'<transient_attributes id="x">{pairs}</transient_attributes>'
         if followed.document.find(f"{path}/transient_attributes[@id='x']") is not None:
-            followed.take(Patch((Delete(f"{path}/transient_attributes[@id='x']"),)))
-        followed.take(Patch((Create(path, 1, inside.encode()),)))
+            followed.apply_patch(Patch((Delete(f"{path}/transient_attributes[@id='x']"),)))
+        followed.apply_patch(Patch((Create(path, 1, inside.encode()),)))
         document = followed.document.to_bytes().decode()
         whole = picture_of(tmp_path / "cib.xml", document)
-        by_parts = Reading(followed.document, "", whole.at, zone_here(), state=followed.state, decide=followed.decide)
-        assert Picture(by_parts).plans == whole.plans
+        by_parts = LoadedCib(
+            followed.document, "", whole.at, process_zone(), state=followed.state, decide=followed.decide
+        )
+        assert Snapshot(by_parts).plans == whole.plans

@@ -58,7 +58,7 @@ def test_hidden_names_never_appear(tmp_path: Path, user: str) -> None:
             order = {"action": "resource.stop", "name": "zxq71"}
             found["preview"] = (await browser.post("/api/v1/previews", json=order, headers=FROM_HERE)).text
             token = here.people.log_in(user, int(time.time()))
-            visitor = await here.subjects.visitor(LoggedIn(0, user), token, "127.0.0.1")
+            visitor = await here.subjects.request_context(LoggedIn(0, user), token, "127.0.0.1")
             assert visitor.sight is not None
             stream = events_of(visitor.sight, "", visitor.still_holds)
             found["stream"] = (await anext(stream)).decode()

@@ -17,7 +17,7 @@ from cryptography import x509
 
 from console.privileged.certificate import certificate
 from console.privileged.connections import Connections
-from console.privileged.logins import People
+from console.privileged.logins import SessionManager
 from console.privileged.messages import (
     Answer,
     AskRegister,
@@ -32,7 +32,7 @@ from console.privileged.messages import (
     Refused,
     Switch,
 )
-from console.privileged.questions import QUESTIONS_MAX, SocketQuestions
+from console.privileged.questions import QUESTIONS_MAX, RequestHandler
 from console.privileged.sessions import RENEWED_S, VALID_S, LoginSession, read, renewed, sign
 from crmd.remote_access.files import SESSIONS, UnusableFile
 from crmd.remote_access.limits import WRONG_MAX
@@ -66,13 +66,13 @@ def test_a_session_in_use_is_renewed() -> None:
 def test_nodes_share_sessions_and_replace_an_exposed_key(
     tmp_path: Path,
 ) -> None:
-    first = People(tmp_path)
-    token = first.enter(first.new_word(0), 0) or ""
-    assert People(tmp_path).holds(token, 0) is not None
+    first = SessionManager(tmp_path)
+    token = first.enter(first.new_login_code(0), 0) or ""
+    assert SessionManager(tmp_path).validate(token, 0) is not None
     (tmp_path / SESSIONS).chmod(0o644)
-    other = People(tmp_path)
-    assert other.holds(token, 0) is None
-    assert other.holds(other.enter(other.new_word(0), 0) or "", 0) is not None
+    other = SessionManager(tmp_path)
+    assert other.validate(token, 0) is None
+    assert other.validate(other.enter(other.new_login_code(0), 0) or "", 0) is not None
     assert (tmp_path / SESSIONS).stat().st_mode & 0o777 == 0o600
 
 
@@ -104,7 +104,9 @@ def test_a_malformed_request_closes_the_channel(tmp_path: Path) -> None:
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with ours, theirs:
             theirs.send(said)
-            await SocketQuestions(People(tmp_path), Connections(tmp_path / "none"), places, notes.append).answer(ours)
+            await RequestHandler(SessionManager(tmp_path), Connections(tmp_path / "none"), places, notes.append).answer(
+                ours
+            )
 
     for said in (b"\xff", msgspec.msgpack.encode({"type": "Shutdown", "id": 1}), msgspec.msgpack.encode([1])):
         asyncio.run(play(said))
@@ -134,16 +136,16 @@ class Broken:
 
 
 @asynccontextmanager
-async def broken_into(directory: Path, notes: list[Note]) -> AsyncIterator[tuple[Broken, People]]:
+async def broken_into(directory: Path, notes: list[Note]) -> AsyncIterator[tuple[Broken, SessionManager]]:
     """A privileged process that alice is logged in to, and what it talks to."""
     (directory / "users").write_text(user_line("alice", "a") + user_line("bob", "b"))
     (directory / "users").chmod(0o600)
     (directory / "ha-log").write_text("what happened")
-    people, places = People(directory), NodeDirectories(directory, directory, directory, directory)
+    people, places = SessionManager(directory), NodeDirectories(directory, directory, directory, directory)
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with ours, theirs:
         answering = asyncio.create_task(
-            SocketQuestions(people, Connections(directory / "none"), places, notes.append).answer(ours)
+            RequestHandler(people, Connections(directory / "none"), places, notes.append).answer(ours)
         )
         yield Broken(theirs), people
         theirs.shutdown(socket.SHUT_RDWR)

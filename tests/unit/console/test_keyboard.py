@@ -26,7 +26,7 @@ def test_a_node_is_confirmed_as_off_by_keyboard(tmp_path: Path) -> None:
             serving = asyncio.create_task(server.serve([listener]))
             host = f"http://localhost:{listener.getsockname()[1]}"
             loop = asyncio.get_running_loop()
-            word = here.people.new_word(int(time.time()))
+            word = here.people.new_login_code(int(time.time()))
 
             def sit() -> None:
                 with chromium.window(tmp_path / "home") as window:

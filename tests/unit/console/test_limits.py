@@ -17,9 +17,9 @@ from uvicorn.server import ServerState
 
 from console.web import connection_limits, guard, listener
 from console.web.connection_limits import ConnectionLimits
-from console.web.guard import LoginQuotas, TooMuch
-from console.web.listener import let_callers_in
-from console.web.server import HEAD_S, PatientProtocol, configuration
+from console.web.guard import LoginQuotas, QuotaExceeded
+from console.web.listener import accept_connections
+from console.web.server import HEAD_S, HeaderTimeoutProtocol, configuration
 from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import HEALTHY
 from tests.unit.console.living import HOST, House, house, user_line
@@ -31,21 +31,21 @@ SIGN_IN = {"user": "alice", "password": "open sesame"}
 
 def test_unauthenticated_connections_are_limited_per_address() -> None:
     counted = ConnectionLimits(["10.0.0.9"])
-    strangers = [counted.comes("10.0.0.1") for _ in range(connection_limits.STRANGERS_OF_ONE_MAX + 1)]
-    assert [one is None for one in strangers] == [False] * connection_limits.STRANGERS_OF_ONE_MAX + [True]
-    assert counted.comes("10.0.0.2") is not None
+    strangers = [counted.admit("10.0.0.1") for _ in range(connection_limits.UNAUTHENTICATED_PER_ADDRESS_MAX + 1)]
+    assert [one is None for one in strangers] == [False] * connection_limits.UNAUTHENTICATED_PER_ADDRESS_MAX + [True]
+    assert counted.admit("10.0.0.2") is not None
     assert strangers[0] is not None
     for _ in range(2):
-        strangers[0].is_known()
-    strangers[-1] = counted.comes("10.0.0.1")
+        strangers[0].mark_authenticated()
+    strangers[-1] = counted.admit("10.0.0.1")
     assert strangers[-1] is not None
-    assert counted.comes("10.0.0.1") is None
-    behind = [counted.comes("10.0.0.9") for _ in range(connection_limits.CONNECTIONS_MAX)]
-    assert behind.count(None) == connection_limits.STRANGERS_OF_ONE_MAX + 2
+    assert counted.admit("10.0.0.1") is None
+    behind = [counted.admit("10.0.0.9") for _ in range(connection_limits.CONNECTIONS_MAX)]
+    assert behind.count(None) == connection_limits.UNAUTHENTICATED_PER_ADDRESS_MAX + 2
     for one in (*strangers, *strangers):
         if one is not None:
-            one.leaves()
-    assert counted.comes("10.0.0.1") is not None
+            one.release()
+    assert counted.admit("10.0.0.1") is not None
 
 
 class Clock:
@@ -62,17 +62,17 @@ def test_requests_are_rate_limited_per_session() -> None:
         counted = LoginQuotas(clock=clock)
 
         async def ask(login: str) -> None:
-            async with counted.one(login, "/"):
+            async with counted.reserve(login, "/"):
                 pass
 
         for _ in range(guard.REQUESTS_PER_S):
             await ask("a")
-        with pytest.raises(TooMuch):
+        with pytest.raises(QuotaExceeded):
             await ask("a")
         await ask("b")
         clock.now += 1 / guard.REQUESTS_PER_S
         await ask("a")
-        with pytest.raises(TooMuch):
+        with pytest.raises(QuotaExceeded):
             await ask("a")
 
     asyncio.run(play())
@@ -85,15 +85,15 @@ def test_previews_queue_with_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
         counted, done = LoginQuotas(), asyncio.Event()
 
         async def preview(login: str) -> None:
-            async with counted.one(login, "/api/v1/previews"):
+            async with counted.reserve(login, "/api/v1/previews"):
                 await done.wait()
 
         begun = [asyncio.create_task(preview(str(number))) for number in range(guard.PREVIEWS_MAX)]
         await asyncio.sleep(0)
         for login in ("0", "another"):
-            with pytest.raises(TooMuch):
+            with pytest.raises(QuotaExceeded):
                 await preview(login)
-        async with counted.one("0", "/act"):  # a page does not wait
+        async with counted.reserve("0", "/act"):  # a page does not wait
             done.set()
         await asyncio.gather(*begun)
         await preview("0")
@@ -143,7 +143,7 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
         with socket.create_server(("127.0.0.1", 0)) as port:
             server = Server(configuration(here.guard, certificate=str(tmp_path / "server.pem")))
             serving = asyncio.create_task(server.serve([]))
-            taking = asyncio.create_task(let_callers_in(port, server, ConnectionLimits()))
+            taking = asyncio.create_task(accept_connections(port, server, ConnectionLimits()))
             yield here, port.getsockname()[1], context
             taking.cancel()
             server.should_exit = True
@@ -166,7 +166,7 @@ def test_plain_http_redirects_to_https(tmp_path: Path, host: str, answer: bytes)
 
 
 def test_silent_connections_time_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(connection_limits, "STRANGERS_OF_ONE_MAX", 2)
+    monkeypatch.setattr(connection_limits, "UNAUTHENTICATED_PER_ADDRESS_MAX", 2)
     monkeypatch.setattr(listener, "HANDSHAKE_S", 0.5)
 
     async def play() -> None:
@@ -178,7 +178,7 @@ def test_silent_connections_time_out(tmp_path: Path, monkeypatch: pytest.MonkeyP
             monkeypatch.setattr(listener, "HANDSHAKE_S", 60)
             address = f"https://localhost:{port}"
             async with httpx2.AsyncClient(verify=context, base_url=address, follow_redirects=True) as browser:
-                word = here.people.new_word(int(time.time()))
+                word = here.people.new_login_code(int(time.time()))
                 assert "Cluster is healthy" in (await browser.get(f"/enter/{word}")).text
                 # Over this connection somebody is known now, and it counts no more.
                 more = [await asyncio.open_connection("localhost", port, ssl=context) for _ in range(2)]
@@ -232,7 +232,7 @@ def test_the_header_timeout_applies_only_to_incomplete_requests() -> None:
     async def play() -> None:
         hands, config = Hands(), configuration(answer)
         config.load()
-        protocol = PatientProtocol(config, ServerState(), {}, hands)
+        protocol = HeaderTimeoutProtocol(config, ServerState(), {}, hands)
         protocol.connection_made(hands)
         assert hands.gives_up()
         for _ in range(3):

@@ -42,7 +42,7 @@ def test_the_root_login_code_works_once_and_expires(tmp_path: Path) -> None:
         async with house(tmp_path, HEALTHY) as here, here.browser() as browser, here.browser() as other:
             assert "Log in" in (await browser.get("/")).text
             now = int(time.time())
-            word, old = here.people.new_word(now), here.people.new_word(now - WORD_S)
+            word, old = here.people.new_login_code(now), here.people.new_login_code(now - WORD_S)
             assert "Cluster is healthy" in (await browser.get(f"/enter/{word}")).text
             for used in (word, old):
                 answer = await other.get(f"/enter/{used}")
@@ -77,13 +77,13 @@ def test_a_logout_does_not_disconnect_other_viewers(tmp_path: Path) -> None:
             for _ in range(5):
                 assert "is not responding" not in (await logged_in(browser)).text
                 await browser.post("/logout", headers=FROM_HERE)
-                here.connections.look(here.people.may_stay)  # as the privileged process does again and again
+                here.connections.prune(here.people.may_stay)  # as the privileged process does again and again
                 follower = vars(here.subjects)["_sights"]["alice"][0].follower
                 await eventually(lambda follower=follower: follower.contact.is_lost)
             await logged_in(other)
             await logged_in(browser)
             await browser.post("/logout", headers=FROM_HERE)
-            here.connections.look(here.people.may_stay)
+            here.connections.prune(here.people.may_stay)
             for _ in range(20):
                 assert "is not responding" not in (await other.get("/")).text
 
@@ -140,7 +140,7 @@ def test_a_password_change_ends_sessions_and_connections(tmp_path: Path) -> None
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             (tmp_path / "users").write_text(user_line("alice", "another one"))
-            here.connections.look(here.people.may_stay)
+            here.connections.prune(here.people.may_stay)
             assert (await browser.get("/api/v1/health")).status_code == 401
 
     asyncio.run(play())
@@ -207,7 +207,7 @@ def test_the_stream_reports_changes_and_logout(tmp_path: Path, monkeypatch: pyte
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here:
             token = here.people.log_in("alice", int(time.time()))
-            visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
+            visitor = await here.subjects.request_context(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.sight is not None
             stream = events_of(visitor.sight, "before-7", visitor.still_holds)
             while (told := await anext(stream)).startswith(b"event: tick"):

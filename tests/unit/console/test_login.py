@@ -148,10 +148,10 @@ def test_a_repeated_login_keeps_the_page_and_mode(tmp_path: Path) -> None:
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}", headers=phone)
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}", headers=phone)
             await browser.post("/look", data={"orders": "yes"}, headers=FROM_HERE)
             assert 'value="root"' in (await browser.get("/login?to=/nodes")).text
-            printed = f"https://n1:7630/enter/{here.people.new_word(int(time.time()))}\n"
+            printed = f"https://n1:7630/enter/{here.people.new_login_code(int(time.time()))}\n"
             form = {"user": "root", "password": printed, "to": "/resources/web"}
             page = await browser.post("/login", data=form, headers=FROM_HERE | phone)
             assert (page.url.path, ORDERS in page.text) == ("/resources/web", True)

@@ -23,7 +23,7 @@ def test_a_service_is_stopped_started_and_restarted(tmp_path: Path) -> None:
 
     async def play() -> None:
         async with house(tmp_path, "", door=node.directories.run / "crmd.socket") as here, here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             for order in ("stop", "start", "restart"):
                 assert "Done: " in await done(browser, f"action=resource.{order}&name=web_site")
             assert "Undo" in await done(browser, "action=node.standby&name=n1")
@@ -46,7 +46,7 @@ def test_the_first_page_of_a_large_cluster_follows_its_controller(tmp_path: Path
 
     async def play() -> None:
         async with house(tmp_path, "", door=node.directories.run / "crmd.socket") as here, here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             person = Person(browser)
             told = await says_soon(person, "The configuration was not checked")
             assert "200 stopped" in told

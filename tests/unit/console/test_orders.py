@@ -8,8 +8,8 @@ import pytest
 
 from cib.document import Document
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import Order, rehearse
-from console.actions.orders import KINDS, command_of, kind_of, order_of
+from console.actions.kinds import Order, simulate_action
+from console.actions.orders import KINDS, action_for_remedy, command_of, kind_of
 from crmsh.levels.framework import Level
 from crmsh.levels.node import LEVEL as NODE
 from crmsh.levels.resource import LEVEL as RESOURCE
@@ -40,7 +40,7 @@ def test_each_action_has_a_shell_command(action: str) -> None:
     last = len(words) - len(kind_of(order).last)
     named = bool(order.name)
     remedy = Remedy(" ".join(words[: last - named]), tuple(words[last - named :]), "")
-    assert order_of(remedy) == order
+    assert action_for_remedy(remedy) == order
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,7 @@ def test_each_action_has_a_shell_command(action: str) -> None:
     ],
 )
 def test_remedies_map_to_actions(action: str, arguments: tuple[str, ...], order: Order | None) -> None:
-    assert order_of(Remedy(action, arguments, "")) == order
+    assert action_for_remedy(Remedy(action, arguments, "")) == order
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_actions_match_their_previews(tmp_path: Path, document: str, order: Orde
     path, kind = tmp_path / "cib.xml", kind_of(order)
     path.write_text(document)
     trial = MemoryBackend(Document.from_bytes(document.encode()))
-    rehearse(kind, trial, order, lambda sentence: None)
+    simulate_action(kind, trial, order, lambda sentence: None)
     kind.work(FileBackend(str(path)), order, lambda sentence: None)
     assert finds in path.read_text()
     assert finds in trial.read().decode()

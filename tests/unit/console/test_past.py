@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 from starlette.testclient import TestClient
 
-from console.document_source import ClusterOrigin, opened
-from console.page_thread import Engine
-from console.picture import Watcher
+from console.document_source import ClusterOrigin, open_origin
+from console.page_thread import PageThread
+from console.picture import SnapshotCache
 from console.web.application import application
 from console.web.guard import RequestGuard
-from console.web.own_login import OwnAuthenticator
+from console.web.own_login import LocalAuthenticator
 from ipc.note import Note
 from tests.unit.console import chromium
 from tests.unit.console.browsing import HOST
@@ -66,8 +66,8 @@ TOLD = [
 def let_in(origin: ClusterOrigin) -> TestClient:
     """The console of a file or report, as `crm console` serves it."""
     words_of_terminal: list[str] = []
-    entrance = OwnAuthenticator(Watcher(origin), "pk", words_of_terminal.append)
-    browser = TestClient(RequestGuard(application(Engine()), [HOST], entrance), f"http://{HOST}")
+    entrance = LocalAuthenticator(SnapshotCache(origin), "pk", words_of_terminal.append)
+    browser = TestClient(RequestGuard(application(PageThread()), [HOST], entrance), f"http://{HOST}")
     browser.get(f"/enter/{words_of_terminal[-1]}")
     return browser
 
@@ -191,7 +191,7 @@ def test_a_report_has_a_timeline_and_names_missing_nodes(tmp_path: Path) -> None
     play(*parts)
     parts[0].decided(90, TWO_NODES.replace('epoch="5"', 'epoch="6"').replace('score="100"', 'score="200"'))
     parts[1].wrote(3000, Note("notice", "peer.lost", "alpha is lost", {"peer": "alpha"}))
-    with opened(report, str(report)) as origin:
+    with open_origin(report, str(report)) as origin:
         browser = let_in(origin)
         for address in ("/api/v1/history", "/api/v1/history?since=1h"):  # the logs go on after the last document
             assert browser.get(address).json()["happenings"][0]["text"] == "alpha was lost"
@@ -203,7 +203,7 @@ def test_a_report_has_a_timeline_and_names_missing_nodes(tmp_path: Path) -> None
         assert "Changes are not possible" in words(browser.get("/history/versions/0.6").text)
     (report / "beta" / "ha-log.txt").unlink()
     (report / "beta" / "pengine").rmdir()
-    with opened(report, "the report") as origin:
+    with open_origin(report, "the report") as origin:
         browser = let_in(origin)
         assert "History from beta is missing: not in" in words(browser.get("/history").text)
 
@@ -220,7 +220,7 @@ def test_a_downloaded_report_has_no_secrets(cluster: tuple[Node, Node], tmp_path
     (tmp_path / "taken.tar.gz").write_bytes(answer.content)
     assert SECRET.encode() not in gzip.decompress(answer.content)
     assert b"open-sesame" not in gzip.decompress(answer.content)
-    with opened(tmp_path / "taken.tar.gz", "it") as origin:
+    with open_origin(tmp_path / "taken.tar.gz", "it") as origin:
         browser = let_in(origin)
         assert ("transition", "Moved db from alpha to beta", "") in told(browser)
         assert ("change", "Changed db-on-beta", "bob") in told(browser)

@@ -63,9 +63,9 @@ def test_failed_actions_are_read_from_the_journal(tmp_path: Path, monkeypatch: p
     alpha = Node(tmp_path, "alpha")
     job = Job("7", "bob", Order("resource.stop", "web"), "Stop web", "crm resource stop web", 0, told=["no quorum"])
     notes = [
-        audit_log.begun(job, audit_log.OrderGiver("bob", "192.0.2.9")),
-        audit_log.ended(replace(job, state=FAILED), audit_log.OrderGiver("bob", "192.0.2.9")),
-        audit_log.ended(replace(job, state=DONE), audit_log.OrderGiver("bob", "192.0.2.9")),
+        audit_log.start_record(job, audit_log.Requester("bob", "192.0.2.9")),
+        audit_log.end_record(replace(job, state=FAILED), audit_log.Requester("bob", "192.0.2.9")),
+        audit_log.end_record(replace(job, state=DONE), audit_log.Requester("bob", "192.0.2.9")),
         Note("warning", "console.refused", "a login was refused", {"user": "eve", "address": "192.0.2.66"}),
     ]
     said = "".join(f"2026-03-01T10:00:0{at}.123456+0000 n1 pacekeeper[9]: {render(n)}\n" for at, n in enumerate(notes))

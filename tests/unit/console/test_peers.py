@@ -56,7 +56,7 @@ async def asker(directory: Path) -> AsyncIterator[RequestContext]:
     """Alice on n1, whose own console answers as the node 'localhost' too."""
     async with served(directory) as (here, _):
         token = here.people.log_in("alice", int(time.time()))
-        yield await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
+        yield await here.subjects.request_context(LoggedIn(0, "alice"), token, "127.0.0.1")
 
 
 def test_a_peer_accepts_the_local_session(tmp_path: Path) -> None:
@@ -128,7 +128,7 @@ def test_a_node_without_a_console_is_reported(tmp_path: Path) -> None:
             port = listener.getsockname()[1]
         async with served(tmp_path, port=port) as (here, _):
             token = here.people.log_in("alice", int(time.time()))
-            visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
+            visitor = await here.subjects.request_context(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.ask is not None
             with pytest.raises(Failure, match="cannot query the console of localhost: no console is running there"):
                 await visitor.ask("localhost", "/api/v1/health")

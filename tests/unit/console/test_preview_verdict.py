@@ -7,12 +7,12 @@ import pytest
 
 from console.actions.controller_check import NOT_CHECKED, checked
 from console.actions.kinds import Order
-from console.actions.order_queue import OrderQueue
-from console.document_source import Reading
-from console.picture import Picture
+from console.actions.order_queue import ActionQueue
+from console.document_source import LoadedCib
+from console.picture import Snapshot
 from crmd.messages import TryWrites
 from manage.ground.failure import Failure
-from manage.status.live_parts import live_parts
+from manage.status.live_parts import query_controller_status
 from tests.unit.crmsh.staged import backend_of, cluster_with, isolate
 
 
@@ -20,8 +20,8 @@ def preview_of(backend):
     async def connect():
         return backend
 
-    picture = Picture(Reading(backend.parsed(), "n1", 0, UTC, live=live_parts(backend)))
-    found = OrderQueue().rehearsed(picture, Order("resource.stop", "a"), "someone")
+    picture = Snapshot(LoadedCib(backend.parsed(), "n1", 0, UTC, live=query_controller_status(backend)))
+    found = ActionQueue().dry_run(picture, Order("resource.stop", "a"), "someone")
     return asyncio.run(checked(found, connect, 600)).preview
 
 

@@ -15,8 +15,8 @@ from uvicorn import Server
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
 from console.privileged.serving import path_of, proxy_of
-from console.web.below_path import BelowPath
-from console.web.other_consoles import show_nodes
+from console.web.below_path import UrlPrefixMiddleware
+from console.web.other_consoles import use_node_certificate
 from console.web.pages import STATIC
 from console.web.server import configuration
 from manage.certificates import issue_for_browsers, make_ca
@@ -30,7 +30,7 @@ ADDRESS = re.compile(r'(?:href|src|action)="([^"]*)"')
 @pytest.mark.parametrize("sent_with_path", [True, False])
 def test_all_page_urls_have_the_prefix(tmp_path: Path, sent_with_path: bool) -> None:
     inside = Browser(tmp_path / "cib.xml", HOSTILE, enters=False)
-    browser = TestClient(BelowPath(inside.app, "/ha"), f"http://{HOST}", follow_redirects=False)
+    browser = TestClient(UrlPrefixMiddleware(inside.app, "/ha"), f"http://{HOST}", follow_redirects=False)
 
     def get(address: str) -> httpx2.Response:
         """As a proxy passes it on."""
@@ -59,7 +59,7 @@ def test_all_script_urls_have_the_prefix() -> None:
 
     for name, (content, kind) in STATIC.items():
         if kind == "text/javascript":
-            told = TestClient(BelowPath(script, "/ha")).get("/ha/static/x").text
+            told = TestClient(UrlPrefixMiddleware(script, "/ha")).get("/ha/static/x").text
             outside = re.findall(r"""["'`]/(?!ha/)[^"'`]+""", told)
             assert outside == [], name
             assert len(told) == len(content.decode()) + 3 * told.count("/ha/")
@@ -70,7 +70,7 @@ def test_plain_http_rejects_logins_without_using_up_the_code(tmp_path: Path) -> 
         async with house(tmp_path, WELL, user_line("alice", "a")) as here:
             transport = httpx2.ASGITransport(ProxyHeadersMiddleware(here.guard, "127.0.0.1"))
             async with httpx2.AsyncClient(transport=transport, base_url="https://n1") as proxy:
-                word, plain = here.people.new_word(int(time.time())), {"x-forwarded-proto": "http"}
+                word, plain = here.people.new_login_code(int(time.time())), {"x-forwarded-proto": "http"}
                 form = {"user": "alice", "password": "a"}
                 for answer in (
                     await proxy.get(f"/enter/{word}", headers=plain),
@@ -122,7 +122,7 @@ def test_nodes_see_the_certificate_of_the_cluster_whatever_browsers_see(tmp_path
     (tmp_path / "own.pem").write_bytes(issue_for_browsers(company, other, ["n1"]))
     serving = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     serving.load_cert_chain(tmp_path / "own.pem")
-    show_nodes(serving, str(tmp_path / "cluster.pem"))
+    use_node_certificate(serving, str(tmp_path / "cluster.pem"))
 
     def trusts(authority: bytes, name: str) -> bool:
         asking = ssl.create_default_context(cadata=authority.decode())

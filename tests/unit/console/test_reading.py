@@ -82,9 +82,9 @@ def test_other_files_are_rejected_without_blocking(library: RootFiles, kind: str
 async def log_as_read_by(user: str, here: House) -> bytes:
     """By somebody who has just logged in."""
     now = int(time.time())
-    token = here.people.enter(here.people.new_word(now), now) if user == "root" else here.people.log_in(user, now)
+    token = here.people.enter(here.people.new_login_code(now), now) if user == "root" else here.people.log_in(user, now)
     assert token is not None
-    visitor = await here.subjects.visitor(LoggedIn(0, user), token, "127.0.0.1")
+    visitor = await here.subjects.request_context(LoggedIn(0, user), token, "127.0.0.1")
     assert visitor.read is not None
     return content(await visitor.read("log", "ha-log"))
 

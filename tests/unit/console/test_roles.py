@@ -14,7 +14,7 @@ from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import needs_cluster
 from console.actions.of_access import KINDS
 from console.actions.orders import Order
-from console.answers.access import TrialAs, deeds
+from console.answers.access import TrialAs, permitted_tasks
 from console.answers.permitted_orders import OPERATING
 from manage.actions.access_roles import role_of
 from manage.ground.failure import Failure
@@ -60,7 +60,7 @@ def test_a_role_allows_exactly_its_tasks(role: str, allowed: set[str]) -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, "access.operate")
     ordered(trial, f"access.{role}")
-    found = deeds(trial.document, ALICE)
+    found = permitted_tasks(trial.document, ALICE)
     assert {deed.words for deed in found} == ALL
     assert {deed.words for deed in found if deed.allowed} == allowed
     assert role_of(trial.document, ALICE) == {"none": "nothing"}.get(role, role)

@@ -177,7 +177,7 @@ class Node:
         self.document = document()
 
     def see(self, event: object = None, *effects: object, attributes: bool = False) -> list[str]:
-        told = self.watch.see(event or ExecutorGone(), effects, self.document, self.now, attributes=attributes)
+        told = self.watch.detect(event or ExecutorGone(), effects, self.document, self.now, attributes=attributes)
         return [
             " ".join(each.values.get(name, "") for name in ("node", "desc", "attribute_value")).strip() for each in told
         ]

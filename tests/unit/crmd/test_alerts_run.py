@@ -14,8 +14,8 @@ import pytest
 
 from cib.document import Document
 from crmd.alerts import dispatcher, worker
-from crmd.alerts.dispatcher import Alerts
-from crmd.alerts.running import LIFE, MARK, AlertEnded, AlertRun, run
+from crmd.alerts.dispatcher import AlertDispatcher
+from crmd.alerts.running import MARK, MARK_PREFIX, AlertEnded, AlertRun, run
 from crmd.events import CibReplaced, ExecutorGone
 from ipc.directories import NodeDirectories
 from tests.unit.crmd.test_alerts import document, view
@@ -45,7 +45,7 @@ def wanted(path: str, timeout_ms: int = 30_000, **environment: str) -> AlertRun:
 
 def marked() -> list[int]:
     """Processes that some alert of this test has started."""
-    mark, found = f"{MARK}={LIFE}".encode(), []
+    mark, found = f"{MARK}={MARK_PREFIX}".encode(), []
     for path in Path("/proc").glob("[0-9]*/environ"):
         try:
             if mark in path.read_bytes():
@@ -102,14 +102,14 @@ def told(place: Path, configured: str, views: int, notes: list, until: int) -> l
 
     async def live() -> None:
         directories = NodeDirectories.from_environment({"PACEKEEPER_RUN_DIR": str(place)})
-        alerts = Alerts("n1", directories, notes.append)
+        alerts = AlertDispatcher("n1", directories, notes.append)
         running = asyncio.create_task(alerts.run())
         cib: Document = document(configured.format(path=path, lines=lines))
-        alerts.saw(ExecutorGone(), [CibReplaced((0, 1, 0))], cib, is_dc=False)
-        alerts.saw(view(("n1", 1)), [], cib, is_dc=False)
+        alerts.observe(ExecutorGone(), [CibReplaced((0, 1, 0))], cib, is_dc=False)
+        alerts.observe(view(("n1", 1)), [], cib, is_dc=False)
         for number in range(views):
             members = (("n1", 1), ("n2", 1)) if number % 2 == 0 else (("n1", 1),)
-            alerts.saw(view(*members), [], cib, is_dc=False)
+            alerts.observe(view(*members), [], cib, is_dc=False)
         await asyncio.sleep(0)
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
@@ -164,7 +164,7 @@ def test_a_stated_number_runs_at_a_time() -> None:
 
 def test_a_node_that_stopped_leaves_no_alert_behind(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "_exit", lambda _code: None)
-    monkeypatch.setattr(worker, "LAST_S", 0.0)
+    monkeypatch.setattr(worker, "EXIT_GRACE_S", 0.0)
     begun = place / "begun"
     wanted_one = wanted(script(place, f"#!/bin/sh\ntouch {begun}\nsleep 300\n"))
     running = threading.Thread(target=run, args=(wanted_one,))

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from cib.requests import Request
-from crmd.asker import Asker, one_line, program_name
+from crmd.asker import Requester, one_line, program_name
 from crmd.messages import (
     ApplyCib,
     CibApplied,
@@ -21,26 +21,26 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
-from crmd.serving.audit import begun, deed, ended, is_lasting
+from crmd.serving.audit import begun, ended, is_lasting, summarise
 from ipc import counted_notes
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from ipc.note import Note, render
 
-ANNA = Asker("anna", 1000, "crm", 1234)
+ANNA = Requester("anna", 1000, "crm", 1234)
 APPLIED = CibApplied(1, (0, 7, 0), 2, 2)
 
 
-def told(request: ClientRequest, reply: ClientReply, asker: Asker = ANNA) -> str:
-    note = ended(deed(request), reply, asker, "n1", lasting=is_lasting(request))
+def told(request: ClientRequest, reply: ClientReply, asker: Requester = ANNA) -> str:
+    note = ended(summarise(request), reply, asker, "n1", lasting=is_lasting(request))
     return render(note) if note is not None else ""
 
 
 def test_an_asker_is_a_program_a_user_and_a_door() -> None:
-    assert ANNA.told("n1") == "crm.1234 (anna on n1)"
-    acting = Asker("root", 0, "cibadmin", 7, acts_for="bob")
-    assert acting.told("n1") == "cibadmin.7 (root for bob on n1)"
-    remote = Asker("anna", -1, "crm_mon", address="192.0.2.7")
-    assert remote.told("n1") == "crm_mon (anna from 192.0.2.7 by way of n1)"
+    assert ANNA.describe("n1") == "crm.1234 (anna on n1)"
+    acting = Requester("root", 0, "cibadmin", 7, acts_for="bob")
+    assert acting.describe("n1") == "cibadmin.7 (root for bob on n1)"
+    remote = Requester("anna", -1, "crm_mon", address="192.0.2.7")
+    assert remote.describe("n1") == "crm_mon (anna from 192.0.2.7 by way of n1)"
     assert remote.fields == {"user": "anna", "door": "remote port", "address": "192.0.2.7", "program": "crm_mon"}
 
 
@@ -89,10 +89,10 @@ def test_an_attribute_that_was_so_already_is_not() -> None:
 
 
 def test_what_may_take_this_node_down_is_told_before() -> None:
-    note = begun(Fence(1, "n1", "off"), deed(Fence(1, "n1", "off")), ANNA, "n1")
+    note = begun(Fence(1, "n1", "off"), summarise(Fence(1, "n1", "off")), ANNA, "n1")
     assert note is not None
     assert note.text == "crm.1234 (anna on n1) asks to fence n1 (off)"
-    assert begun(MOVE, deed(MOVE), ANNA, "n1") is None
+    assert begun(MOVE, summarise(MOVE), ANNA, "n1") is None
 
 
 def test_a_patch_is_told_by_what_it_changes() -> None:
@@ -103,7 +103,7 @@ def test_a_patch_is_told_by_what_it_changes() -> None:
         b'<rsc_location id="cli-prefer-a" rsc="a"/></change>'
         b'<change operation="delete" path="/cib/configuration/resources/primitive[@id=\'b\']"/></diff>'
     )
-    assert deed(ApplyCib(1, (Request("patch", xml=patch),))).text == (
+    assert summarise(ApplyCib(1, (Request("patch", xml=patch),))).text == (
         "change the CIB: create rsc_location cli-prefer-a, delete primitive b"
     )
 
@@ -136,10 +136,10 @@ def test_of_a_flood_the_first_lines_are_told_and_then_numbers(monkeypatch: pytes
     seen: list[Note] = []
 
     async def flood() -> None:
-        notes = CountedNotes(seen.append)
+        notes = RateLimitedLog(seen.append)
         for number in range(100):
-            notes.tell("anna", Note("notice", "tool.refused", f"no {number}"), most=2)
-        notes.tell("bob", Note("notice", "tool.refused", "no, bob"))
+            notes.log("anna", Note("notice", "tool.refused", f"no {number}"), most=2)
+        notes.log("bob", Note("notice", "tool.refused", "no, bob"))
         await asyncio.sleep(0.2)
 
     asyncio.run(flood())

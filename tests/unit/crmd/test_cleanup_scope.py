@@ -4,7 +4,7 @@ import pytest
 
 from cib.status import is_recorded_failure
 from crmd.messages import CleanupResource
-from manage.actions.failure_cleanup import forget_failures
+from manage.actions.failure_cleanup import clean_up_failures
 from manage.backend import FileBackend
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
@@ -35,7 +35,7 @@ def test_the_probe_is_kept_in_a_file_too(tmp_path):
     before = found_running().controller("n1").document.to_bytes()
     path.write_bytes(before)
 
-    forget_failures(FileBackend(str(path)), "a")
+    clean_up_failures(FileBackend(str(path)), "a")
 
     assert path.read_bytes() == before
 

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from cib.access.own_rights import Part
 from cib.errors import AccessDeniedError, NotFoundError
 from cib.requests import Request
-from crmd.asker import Asker
+from crmd.asker import Requester
 from crmd.async_client import AsyncClient
 from crmd.client import Client, ClientError, NotConnected, WatchEvent
 from crmd.messages import (
@@ -87,7 +87,7 @@ class Node:
         self.notes = []
         self.api = ClientApi(self.replica, self._ask, self._kept, self.defects.append, self.notes.append)
 
-    def _ask(self, client: int, request: ClientRequest, user: str, asker: Asker) -> None:
+    def _ask(self, client: int, request: ClientRequest, user: str, asker: Requester) -> None:
         self.programs.add(asker.program)
         self.asked.append((request, user))
         match request:

@@ -6,7 +6,7 @@ from cib.document import Document
 from cib.replication.history import HistoryPoint, start
 from crmd.events import ClientAsked, ToClient
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import OpenOrders
+from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import Done, Fence, UpdateAttribute, WaitIdle
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import ForwardAnswer
@@ -39,19 +39,19 @@ class Tools:
             incarnation,
             CibView(Empty()),
             self.membership,
-            OpenOrders(self.outbox),
+            ExecutorRequests(self.outbox),
             lambda _: all_know,
         )
 
     def pass_on(self, client: int, request: Fence | WaitIdle) -> int:
         """Ask for something that only the DC can do; its number there."""
-        self.clients.asked(ClientAsked(client, request, "root", "crm"), NOW)
+        self.clients.submit(ClientAsked(client, request, "root", "crm"), NOW)
         (number,) = [effect.message.number for effect in take(self.outbox) if isinstance(effect, TellDc)]
         return number
 
     def answered(self, number: int, text: str) -> list:
         """The DC's answer, and what follows from it."""
-        self.clients.answered(ForwardAnswer(number, Done(0, text)))
+        self.clients.on_reply(ForwardAnswer(number, Done(0, text)))
         return take(self.outbox)
 
 
@@ -74,5 +74,5 @@ def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_succ
 def test_a_change_waits_at_the_dc_only_where_every_dc_could_do_that(all_know: bool, effects: list[type]) -> None:
     tools = Tools(incarnation=1000, all_know=all_know)
     request = UpdateAttribute(1, "", "pingd", "100", "reboot", dampen_ms=5000)
-    tools.clients.asked(ClientAsked(7, request, "root", "attrd_updater"), NOW)
+    tools.clients.submit(ClientAsked(7, request, "root", "attrd_updater"), NOW)
     assert [type(effect) for effect in take(tools.outbox)] == effects

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from crmd.corosync_conf import FILE, PLACED, give_back, text_of, write
+from crmd.corosync_conf import FILE, PLACED, restore_original, text_of, write
 from tests.unit.console.clusters import WELL
 
 TEXT = text_of(Document.from_bytes(WELL.encode()), 3000)
@@ -43,7 +43,7 @@ def test_what_names_no_other_machine_is_put_aside_and_comes_back(tmp_path: Path,
     for text in (TEXT, TEXT.replace("shop", "other")):
         write(tmp_path, text)
         assert file.read_text() == text
-    give_back(tmp_path)
+    restore_original(tmp_path)
     assert (file.read_text() if file.exists() else "") == before
     assert sorted(file.parent.iterdir()) == ([file] if before else [])
 
@@ -52,7 +52,7 @@ def test_what_names_no_other_machine_is_put_aside_and_comes_back(tmp_path: Path,
 def test_a_real_one_stays(tmp_path: Path, file: Path, real: str) -> None:
     file.write_text(real)
     write(tmp_path, TEXT)
-    give_back(tmp_path)
+    restore_original(tmp_path)
     assert file.read_text() == real
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from cib.document import Document
 from crmd.alerts.events import AlertEvent
-from crmd.daemon.daily_check import DailyCheck
+from crmd.daemon.daily_check import DailyFencingCheck
 from crmd.messages import CheckFencing, ClientReply, ClusterState, Failed, FencingChecked
 from ipc.note import Note
 from stonith.messages import DeviceAnswer
@@ -35,13 +35,13 @@ class Cluster:
         self._replies = replies or {}
         state = ClusterState(0, "n1", dc, "S_IDLE", 1, ("n1", "n2"), True, "", True, (0, 1, 0))
         document = Document.from_bytes(cib(stonith=fencing, options=options, nodes=("n1", "n2")).encode())
-        self.check = DailyCheck(
+        self.check = DailyFencingCheck(
             lambda: (state, document), self._ask, self.events.extend, self.notes.append, lambda: self.clock
         )
 
     def _ask(self, request: CheckFencing) -> None:
         reply = self._replies[request.node]
-        asyncio.get_running_loop().call_soon(self.check.answered, type(reply)(request.id, *_rest(reply)))
+        asyncio.get_running_loop().call_soon(self.check.on_reply, type(reply)(request.id, *_rest(reply)))
 
 
 def _rest(reply: ClientReply) -> list[object]:

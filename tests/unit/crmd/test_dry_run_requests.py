@@ -10,7 +10,7 @@ from cib.document import Document
 from cib.requests import Request, Write
 from crmd.messages import Failed, QueryDevices, TryWrites
 from crmd.serving import dry_runs
-from crmd.serving.machine_rights import of_machine
+from crmd.serving.machine_rights import authorise_remote_request
 from crmd.serving.query_process import QueryProcesses
 from ipc.module_command import child_command
 from tests.unit.crmd.stack import cib
@@ -20,7 +20,7 @@ from tests.unit.crmsh.staged import cluster_with
 @pytest.mark.parametrize("bundle", ["", "web-0"])
 @pytest.mark.parametrize("asked", [TryWrites(1, ()), QueryDevices(1, "monitor", "fence")])
 def test_remote_nodes_and_containers_are_refused(asked, bundle):
-    assert isinstance(of_machine(asked, "far", Document.from_bytes(cib().encode()), bundle), Failed)
+    assert isinstance(authorise_remote_request(asked, "far", Document.from_bytes(cib().encode()), bundle), Failed)
 
 
 def test_the_worker_returns_only_what_the_user_may_read():

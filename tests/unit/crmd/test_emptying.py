@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmd.dc.emptying import holds_back, sentences
+from crmd.dc.emptying import blocks_scheduling, drain_notices
 from crmd.states import State
 
 
@@ -18,10 +18,10 @@ from crmd.states import State
 def test_only_the_decision_is_held_back_and_only_where_nothing_fences(
     emptying: tuple[str, ...], state: State, fencing: bool, held: bool
 ) -> None:
-    assert holds_back(emptying, state, fencing=fencing) is held
+    assert blocks_scheduling(emptying, state, fencing=fencing) is held
 
 
 def test_people_are_told_what_is_waited_for() -> None:
-    (sentence,) = sentences(("n2", "n3"), fencing=False)
+    (sentence,) = drain_notices(("n2", "n3"), fencing=False)
     assert sentence.startswith("heartbeat died on n2, n3: nothing is started elsewhere before")
-    assert sentences(("n2",), fencing=True) == sentences((), fencing=False) == ()
+    assert drain_notices(("n2",), fencing=True) == drain_notices((), fencing=False) == ()

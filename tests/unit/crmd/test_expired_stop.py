@@ -2,7 +2,7 @@
 
 from cib.requests import Request
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
-from manage.actions.failure_cleanup import forget_failures
+from manage.actions.failure_cleanup import clean_up_failures
 from manage.backend import FileBackend
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
@@ -29,7 +29,7 @@ def test_a_cleanup_of_a_file_finds_it_too(tmp_path):
     path.write_bytes(cluster.controller("n1").document.to_bytes())
     assert "a_stop_0" in path.read_text()
 
-    forget_failures(FileBackend(str(path)), "a")
+    clean_up_failures(FileBackend(str(path)), "a")
 
     assert "a_stop_0" not in path.read_text()
 

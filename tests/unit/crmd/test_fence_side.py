@@ -8,8 +8,8 @@ from cib.replication.history import start
 from cib.requests import Request
 from cib.typed.initial import empty_document
 from crmd.events import ToExecutor
-from crmd.member.local_fencer import Asked, FencingOver, LocalFencer
-from crmd.member.open_orders import OpenOrders
+from crmd.member.local_fencer import FencingOrigin, FencingOver, LocalFencer
+from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import FenceHistory, FenceRecords
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import Term
@@ -42,13 +42,13 @@ class Power:
     def __init__(self, document: Document, *, connected: bool = True) -> None:
         self.outbox = Outbox()
         fencer = Fencer("n1", random.Random(1))
-        self.side = LocalFencer(self.outbox, fencer, CibView(Replica(document)), OpenOrders(self.outbox))
+        self.side = LocalFencer(self.outbox, fencer, CibView(Replica(document)), ExecutorRequests(self.outbox))
         if connected:
             self.side.executor_connected()
 
     def confirm(self, target: str) -> list[FencingOver]:
         """A person says that a node is down."""
-        self.side.confirm(Asked(Term(1, 1, "n1"), 1, "n1"), target, T0)
+        self.side.confirm(FencingOrigin(Term(1, 1, "n1"), 1, "n1"), target, T0)
         return [effect for effect in take(self.outbox) if isinstance(effect, FencingOver)]
 
     def agents(self) -> list[str]:
@@ -124,7 +124,7 @@ def test_what_ends_because_the_configuration_changed_is_told_to_the_dc() -> None
     power = Power(document)
     power.side.configure(T0)
     for number, target in enumerate(("n2", "n3")):
-        power.side.request(Asked(Term(1, 1, "n1"), number), target, "off", 60_000, 0, T0)
+        power.side.request(FencingOrigin(Term(1, 1, "n1"), number), target, "off", 60_000, 0, T0)
     take(power.outbox)
 
     # The second no longer waits for the first, and finds nothing that could fence.

@@ -12,7 +12,7 @@ from tests.unit.crmsh.remote_samples import CONNECTED, LOST
 @pytest.mark.parametrize(("status", "expected"), [(FENCED, "fenced"), (LOST, "lost")], ids=["fenced", "lost"])
 def test_fencing_is_distinguished_from_other_losses(status, expected):
     watch = RemoteWatch()
-    changes = [each for cib, effects in documents(CONNECTED, status) for each in watch.news(effects, cib)]
+    changes = [each for cib, effects in documents(CONNECTED, status) for each in watch.changes(effects, cib)]
     assert [each.what for each in changes if each.node == "db7"] == [expected]
 
 

@@ -11,7 +11,7 @@ from crmd.client_errors import ClientError
 from crmd.messages import ChangeFiles, Failed, FilesChanged
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.authkeys_editing import CannotChange
-from heartbeat.crypto.key_box import BadBox, KeyLock
+from heartbeat.crypto.key_box import BadBox, WrappingKeyPair
 from heartbeat.daemon.reload import changed_keys
 from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, FilesTaken, SealWith, TakeFiles
 from lab.simulator.stage import Stage
@@ -26,7 +26,7 @@ class Files:
 
     def __init__(self, *names: str) -> None:
         self.data = dict.fromkeys(names, OLD)
-        self.locks = {name: KeyLock() for name in names}
+        self.locks = {name: WrappingKeyPair() for name in names}
         self.broken: dict[str, str] = {}
         self.running: AuthKeys | None = None
         """The keys in use on all nodes, if the files were edited since."""

@@ -51,7 +51,7 @@ def test_the_dc_of_an_untouched_cluster_imports_once(node: Node) -> None:
     assert request.force
     apply_requests(node.document, request.requests)
     assert node.document.version.epoch == 1
-    node.it.answered(CibApplied(1, (0, 1, 0), 1, 1))
+    node.it.on_reply(CibApplied(1, (0, 1, 0), 1, 1))
     assert [note.event for note in node.notes] == ["import.warning", "import.done"]
 
 
@@ -99,7 +99,7 @@ def test_a_node_without_ha_cf_imports_nothing_and_needs_none_without_haresources
 
 def test_a_refused_change_is_told_and_tried_again_later(node: Node) -> None:
     node.state(DC)
-    node.it.answered(Failed(1, 106, "no quorum"))
+    node.it.on_reply(Failed(1, 106, "no quorum"))
     assert node.notes[-1].event == "import.failed"
     node.state(DC)
     assert len(node.asked) == 2

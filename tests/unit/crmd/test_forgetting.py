@@ -6,7 +6,7 @@ import pytest
 
 from cib.typed.status_view import node_history, recorded_agent
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
-from crmd.recorded.clearing import forget_last_failure
+from crmd.recorded.clearing import clear_last_failure
 from lab.simulator.stage import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib, dummy
@@ -77,7 +77,7 @@ def test_a_failed_monitor_that_nothing_followed_is_not_forgotten_alone(recovered
         world.write(world.view.record_result("n1", each))
     if recovered:
         world.write(world.view.record_result("n1", result(6)))
-    world.write(forget_last_failure(world.view, "n1", "a"))
+    world.write(clear_last_failure(world.view, "n1", "a"))
     entries = {entry.entry for entry in node_history(world.document, "n1")}
     assert "a_last_failure_0" not in entries
     assert entries - {"a_monitor_10000"} == left

@@ -2,7 +2,7 @@
 
 from crmd.dc.admission import Admission
 from crmd.dc.outbox import DcOutbox
-from crmd.dc.resets import Resets
+from crmd.dc.resets import ClusterFencingStatus
 from crmd.outbox import Say, take
 from crmd.peer_messages import FencingHere, Forward, Term
 from ipc.units import Milliseconds
@@ -13,7 +13,7 @@ T0 = Milliseconds(0)
 class Scene:
     def __init__(self) -> None:
         self.outbox = DcOutbox()
-        self.resets = Resets(lambda _name: 7)
+        self.resets = ClusterFencingStatus(lambda _name: 7)
         self.gate = Admission(self.outbox, Term(4, 2, "n1"), self.resets, 5000)
 
     def asked(self) -> dict[str, int]:
@@ -24,41 +24,41 @@ class Scene:
 
 def test_it_opens_when_all_others_have_answered_what_was_asked_last() -> None:
     scene = Scene()
-    scene.gate.recorded(("n1", "n2", "n3"), T0)
+    scene.gate.await_confirmation(("n1", "n2", "n3"), T0)
     first = scene.asked()
     assert list(first) == ["n2", "n3"]
-    scene.gate.recorded(("n1", "n2", "n3"), T0)
+    scene.gate.await_confirmation(("n1", "n2", "n3"), T0)
     second = scene.asked()
-    scene.gate.heard("n2", second["n2"])
-    scene.gate.heard("n3", first["n3"])
-    assert scene.gate.unheard == ("n3",)
-    scene.gate.heard("n3", second["n3"])
+    scene.gate.on_reply("n2", second["n2"])
+    scene.gate.on_reply("n3", first["n3"])
+    assert scene.gate.unconfirmed == ("n3",)
+    scene.gate.on_reply("n3", second["n3"])
     assert scene.gate.open
 
 
 def test_a_member_that_goes_away_is_not_waited_for() -> None:
     scene = Scene()
-    scene.gate.recorded(("n1", "n2"), T0)
+    scene.gate.await_confirmation(("n1", "n2"), T0)
     assert not scene.gate.open
-    scene.gate.away("n2")
+    scene.gate.remove_member("n2")
     assert scene.gate.open
 
 
 def test_who_is_held_back_is_let_in_by_an_answer_to_a_question_after_the_reset() -> None:
     scene = Scene()
-    scene.resets.told("n2", FencingHere(("n3",), ()))
+    scene.resets.update("n2", FencingHere(("n3",), ()))
     scene.gate.hold("n3")
-    scene.gate.recorded(("n1", "n2", "n3"), T0)
+    scene.gate.await_confirmation(("n1", "n2", "n3"), T0)
     before = scene.asked()
     scene.gate.resets_changed()
     assert scene.asked() == {}
 
-    scene.resets.told("n2", FencingHere((), (("n3", 6),)))
+    scene.resets.update("n2", FencingHere((), (("n3", 6),)))
     scene.gate.resets_changed()
     after = scene.asked()
-    assert scene.gate.heard("n3", before["n3"]) == "", "it may have been reset since"
+    assert scene.gate.on_reply("n3", before["n3"]) == "", "it may have been reset since"
     assert scene.gate.holds("n3")
-    assert scene.gate.heard("n3", after["n3"]) == "n3"
+    assert scene.gate.on_reply("n3", after["n3"]) == "n3"
     assert not scene.gate.holds("n3")
 
 
@@ -67,9 +67,9 @@ def test_a_second_reset_holds_it_back_further() -> None:
     scene.gate.hold("n3")
     scene.gate.resets_changed()
     asked = scene.asked()
-    scene.resets.told("n2", FencingHere(("n3",), ()))
+    scene.resets.update("n2", FencingHere(("n3",), ()))
     scene.gate.resets_changed()
-    assert scene.gate.heard("n3", asked["n3"]) == ""
-    scene.resets.told("n2", FencingHere((), ()))
+    assert scene.gate.on_reply("n3", asked["n3"]) == ""
+    scene.resets.update("n2", FencingHere((), ()))
     scene.gate.resets_changed()
-    assert scene.gate.heard("n3", scene.asked()["n3"]) == "n3"
+    assert scene.gate.on_reply("n3", scene.asked()["n3"]) == "n3"

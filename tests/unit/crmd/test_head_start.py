@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmd.dc.head_start import HEAD_START_MS, head_start_ms
+from crmd.dc.head_start import FENCING_DELAY_MS, fencing_delay_ms
 from heartbeat.messages import Quorum
 
 SURVIVOR = Quorum(True, "two_node", 1, 2, config_writes=True)
@@ -12,9 +12,10 @@ SURVIVOR = Quorum(True, "two_node", 1, 2, config_writes=True)
 def test_exactly_one_of_two_gives_the_other_a_head_start(on_n1: int, on_n2: int, waits: str) -> None:
     running = {"n1": on_n1, "n2": on_n2}
     found = {
-        me: head_start_ms(SURVIVOR, (me,), me, other, running.__getitem__) for me, other in (("n1", "n2"), ("n2", "n1"))
+        me: fencing_delay_ms(SURVIVOR, (me,), me, other, running.__getitem__)
+        for me, other in (("n1", "n2"), ("n2", "n1"))
     }
-    assert found == {"n1": 0, "n2": 0, waits: HEAD_START_MS}
+    assert found == {"n1": 0, "n2": 0, waits: FENCING_DELAY_MS}
 
 
 @pytest.mark.parametrize(
@@ -26,4 +27,4 @@ def test_exactly_one_of_two_gives_the_other_a_head_start(on_n1: int, on_n2: int,
     ],
 )
 def test_nobody_waits_where_only_one_side_can_fence(quorum: Quorum, members: tuple[str, ...]) -> None:
-    assert head_start_ms(quorum, members, "n2", "n1", lambda _: 0) == 0
+    assert fencing_delay_ms(quorum, members, "n2", "n1", lambda _: 0) == 0

@@ -11,14 +11,22 @@ from crmd.alerts.remote_watch import FENCED
 from crmd.drill_mark import DrillMark
 from crmd.events import FromHeartbeat, Paused
 from crmd.incidents import files
-from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
-from crmd.incidents.facts import Came, Drilled, FactCollector, Fenced, NodeLost, OperationEnded, of_result
+from crmd.incidents.chronicle import IncidentBuilder, UnfinishedIncidents
+from crmd.incidents.facts import (
+    DrillChanged,
+    FactCollector,
+    Fenced,
+    NodeJoined,
+    NodeLost,
+    OperationEnded,
+    fact_from_result,
+)
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.records import Incident, Outage, Step, merged
 from crmd.incidents.wording import describe, step_of
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, Quorum, View, ViewInstalled, ViewLost, Welcome
 from lab.soak.soak import compare
-from manage.history.incidents import Incidents, availability, bounds_in_words, story
+from manage.history.incidents import Incidents, availability, describe_incident, format_bounds
 from pengine.causes.occurrence import Code, Occurrence, Result
 from pengine.explain.service_values import Service, ServicePart
 from tests.unit.crmd.test_alerts import document
@@ -39,13 +47,13 @@ def fenced(at, node="n3"):
 
 
 def watching(node="n1"):
-    chronicle = Chronicle(node, UnfinishedIncidents(0), 0)
+    chronicle = IncidentBuilder(node, UnfinishedIncidents(0), 0)
     look(chronicle, [], mail("n3"), 1000)
     return chronicle
 
 
 def look(chronicle, facts, service, at, idle=True):
-    ended = chronicle.take(facts, [service], at, changed_at=at - 250, is_idle=idle, quorate=True)
+    ended = chronicle.update(facts, [service], at, changed_at=at - 250, is_idle=idle, quorate=True)
     return ended + chronicle.traced([None] * len(chronicle.untraced))
 
 
@@ -53,11 +61,11 @@ def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
     chronicle = watching()
     lost = NodeLost(100_000, "n3", 99_000)
     assert look(chronicle, [lost], mail(state="waits", awaited=("n3",)), 100_250, idle=False) == []
-    assert story(chronicle.open[0], 100_500).endswith("mail still away, for at most 4 s so far")
+    assert describe_incident(chronicle.open[0], 100_500).endswith("mail still away, for at most 4 s so far")
 
     facts = [fenced(101_000), done(103_000, "start", "n2", took=500)]
     (incident,) = look(chronicle, facts, mail("n2"), 103_250)
-    assert story(incident, 200_000) == (
+    assert describe_incident(incident, 200_000) == (
         "n3 lost (no answer on any link); fenced after 1.0 s; mail on n2 after 3.0 s, away for 1 to 6 s. "
         "Left to do then: start n3 again"
     )
@@ -85,7 +93,7 @@ def test_attempts_are_called_attempts_and_the_incident_lasts_until_somebody_help
     facts = [done(10_000, "monitor", "n3", "gone"), *(done(at, "start", "n2", "no disk") for at in (11_000, 12_000))]
     assert look(chronicle, facts, mail(state="down"), 12_250) == []
     (incident,) = look(chronicle, [done(500_000, "start", "n2")], mail("n2"), 500_250)
-    assert "attempt to start mail on n2 failed (no disk) after 1.0 s, 2 times" in story(incident, 600_000)
+    assert "attempt to start mail on n2 failed (no disk) after 1.0 s, 2 times" in describe_incident(incident, 600_000)
     assert incident.outages[0].bounds(0, 600_000) == (489_900, 492_100)
 
 
@@ -100,7 +108,7 @@ def test_a_short_stop_on_request_is_a_planned_outage_and_a_long_one_none(back_at
 
 
 def test_a_start_on_request_that_fails_is_an_incident():
-    chronicle = Chronicle("n1", UnfinishedIncidents(0), 0)
+    chronicle = IncidentBuilder("n1", UnfinishedIncidents(0), 0)
     look(chronicle, [], Service("mail", "off", False, "", ("mail",)), 1000)
     assert look(chronicle, [done(10_000, "start", "n2", "no disk")], mail(state="down"), 10_250) == []
     (incident,) = look(chronicle, [done(20_000, "start", "n2")], mail("n2"), 20_250)
@@ -108,14 +116,14 @@ def test_a_start_on_request_that_fails_is_an_incident():
 
 
 def test_when_all_nodes_were_off_that_is_an_outage_from_the_last_sign_of_life():
-    chronicle = Chronicle("n1", watching().unfinished, 60_000)
+    chronicle = IncidentBuilder("n1", watching().unfinished, 60_000)
     look(chronicle, [], mail(), 300_000, idle=False)
     (incident,) = look(chronicle, [done(301_000, "start", "n1")], mail("n1"), 301_250)
     assert (incident.code, incident.outages[0].bounds(0, 400_000)[1]) == ("software_stopped", 241_000)
 
 
 def test_a_node_that_was_away_alone_makes_no_outage_of_that():
-    assert look(Chronicle("n1", watching().unfinished, 60_000), [], mail("n3"), 300_000) == []
+    assert look(IncidentBuilder("n1", watching().unfinished, 60_000), [], mail("n3"), 300_000) == []
 
 
 def seen(by, at, most=3000, **more):
@@ -144,7 +152,7 @@ def test_no_time_counts_twice_nor_outside_of_the_frame():
     assert (quiet.outages, quiet.percent_at_least) == (0, 100)
     assert (away.outages, away.away_at_least_s, away.away_at_most_s, away.causes) == (2, 1, 4, {"it failed": 2})
     assert (away.percent_at_least, away.percent_at_most) == (96, 99)
-    assert bounds_in_words(59_900, 3_600_001) == "59 s to 1 h 1 s"
+    assert format_bounds(59_900, 3_600_001) == "59 s to 1 h 1 s"
 
 
 def test_the_file_is_bounded_by_size_and_age_and_survives_a_line_that_was_cut(tmp_path: Path, monkeypatch):
@@ -198,7 +206,7 @@ def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_
     def seen(by, at):
         entry = OperationRecorded("n2", "mail", "mail_last_0", "start", 0, "", "", "", 0, 0, 8, at // 1000, "")
         chronicle = watching(by)
-        facts = [NodeLost(at - 2000, "n3", at - 3000), of_result(Result(at, entry))]
+        facts = [NodeLost(at - 2000, "n3", at - 3000), fact_from_result(Result(at, entry))]
         (incident,) = look(chronicle, facts, mail("n2"), at + 250)
         return incident
 
@@ -208,7 +216,7 @@ def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_
 
 def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
     chronicle = watching("n2")
-    look(chronicle, [NodeLost(100_000, "n3", 99_000), Came(103_000, "n3")], mail(state="waits"), 103_250)
+    look(chronicle, [NodeLost(100_000, "n3", 99_000), NodeJoined(103_000, "n3")], mail(state="waits"), 103_250)
     facts = [fenced(104_000), done(106_000, "start", "n2")]
     (survivor,) = look(chronicle, facts, mail("n2"), 106_250)
     of_the_victim = Incident(["n3"], [Step(104_002, "n3 fenced")], nodes=["n3"], ended=104_002)
@@ -227,7 +235,7 @@ def test_a_node_that_stood_still_tells_of_that_time_where_nobody_else_can():
     ]
     facts = [fact for at, event in events for fact in collector.facts(event, [], document(), at, at)]
     (incident,) = look(watching("n3"), [*facts, done(24_000, "probe", "n3")], mail("n3"), 24_250)
-    assert story(incident, 30_000) == "n3 lost (it paused); mail on n3 after 1.2 s, away for at most 17 s"
+    assert describe_incident(incident, 30_000) == "n3 lost (it paused); mail on n3 after 1.2 s, away for at most 17 s"
     assert merged([incident], 30_000) == [incident]
     of_another = seen("n1", 12_000, most=13_000)
     assert merged([incident, msgspec.structs.replace(of_another, ended=24_000)], 30_000)[0].seen_by == ["n1"]
@@ -241,7 +249,7 @@ def test_what_a_probe_has_found_counts_for_a_service_that_comes_and_goes_between
     def of_disk(*arguments):
         return msgspec.structs.replace(done(*arguments), resource="disk")
 
-    chronicle = Chronicle("n1", UnfinishedIncidents(0, ["site"]), 1000)
+    chronicle = IncidentBuilder("n1", UnfinishedIncidents(0, ["site"]), 1000)
     look(chronicle, [], site(), 5000, idle=False)
     facts = [of_disk(6000, "probe", "n3"), done(7000, "start", "n3"), NodeLost(20_000, "n3", 19_000)]
     facts += [fenced(21_000), of_disk(22_000, "start", "n2"), done(23_000, "start", "n2")]
@@ -257,7 +265,7 @@ def test_a_long_account_is_not_dropped_for_one_of_an_earlier_outage():
 
 @pytest.mark.parametrize("node", ["n1", "n3"])
 def test_nobody_is_told_to_start_a_node_that_was_back_before_its_device_answered(node):
-    facts = [NodeLost(10_000, "n3", 9000), Came(15_000, "n3")] if node == "n1" else []
+    facts = [NodeLost(10_000, "n3", 9000), NodeJoined(15_000, "n3")] if node == "n1" else []
     facts += [fenced(16_000), done(17_000, "start", "n2")]
     (incident,) = look(watching(node), facts, mail("n2"), 17_250)
     assert incident.left == []
@@ -280,7 +288,7 @@ def test_a_controller_that_was_restarted_knows_who_is_new_in_the_next_view() -> 
 
     facts = [fact for each in (welcome, grown) for fact in collector.facts(FromHeartbeat(each), [], document(), 5, 5)]
 
-    assert facts == [Came(5, "n2")]
+    assert facts == [NodeJoined(5, "n2")]
 
 
 @pytest.mark.parametrize(
@@ -290,18 +298,22 @@ def test_a_controller_that_was_restarted_knows_who_is_new_in_the_next_view() -> 
         ("reset", "n2", [], False),
         ("move", "n3", [], False),
         ("reset", "n3", [done(11_500, "start", "n1", "no disk")], False),
-        ("reset", "n3", [Came(11_200, "n3"), NodeLost(11_400, "n3", 11_300, "again")], False),
+        ("reset", "n3", [NodeJoined(11_200, "n3"), NodeLost(11_400, "n3", 11_300, "again")], False),
     ],
 )
 def test_only_what_a_drill_requested_is_planned(kind, node, more, is_planned):
-    reset = [Drilled(5000, DrillMark("k", kind, node, "root", "n1", 5)), NodeLost(10_000, "n3", 9000), fenced(11_000)]
+    reset = [
+        DrillChanged(5000, DrillMark("k", kind, node, "root", "n1", 5)),
+        NodeLost(10_000, "n3", 9000),
+        fenced(11_000),
+    ]
     incidents = look(watching(), [*reset, *more, done(12_000, "start", "n2")], mail("n2"), 12_250)
     assert all(each.is_planned for each in incidents) == is_planned
     assert (incidents[0].code == "drill") == ((kind, node) == ("reset", "n3"))
 
 
 def test_a_stop_that_cannot_be_traced_has_an_unknown_cause_and_is_not_planned():
-    facts = [Came(9900, "n2"), done(10_000, "stop", "n3"), done(10_200, "start", "n2")]
+    facts = [NodeJoined(9900, "n2"), done(10_000, "stop", "n3"), done(10_200, "start", "n2")]
     (incident,) = look(watching(), facts, mail("n2"), 10_250)
     assert (incident.cause, incident.is_planned) == ("cause unknown", False)
 
@@ -310,7 +322,7 @@ def test_the_late_loss_of_a_fenced_node_is_no_second_incident():
     chronicle = watching()
     (incident,) = look(chronicle, [fenced(10_000), done(10_200, "start", "n2")], mail("n2"), 10_250)
     assert (incident.code, look(chronicle, [NodeLost(21_000, "n3", 9000)], mail("n2"), 21_250)) == ("fenced", [])
-    (second,) = look(chronicle, [Came(50_000, "n3"), NodeLost(60_000, "n3", 59_000)], mail("n2"), 60_250)
+    (second,) = look(chronicle, [NodeJoined(50_000, "n3"), NodeLost(60_000, "n3", 59_000)], mail("n2"), 60_250)
     assert second.code == "node_lost"
 
 
@@ -370,7 +382,7 @@ def test_the_start_of_another_replica_does_not_prove_that_the_primary_was_down()
         part = ServicePart("mail", nodes, True, True, 2000)
         return Service("mail", "runs" if nodes else "waits", bool(nodes), "", ("mail",), (part,), **more)
 
-    chronicle = Chronicle("n1", UnfinishedIncidents(0), 0)
+    chronicle = IncidentBuilder("n1", UnfinishedIncidents(0), 0)
     look(chronicle, [], primary("n3"), 1000)
     look(chronicle, [], primary(awaited=("n2",)), 5000, idle=False)
     assert [each.service for each in chronicle.open[0].outages] == ["mail"]

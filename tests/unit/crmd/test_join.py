@@ -272,7 +272,7 @@ def n2_joined_with(told: JoinRequest) -> Join:
 def test_a_result_that_comes_before_its_members_state_is_written_becomes_a_part_of_that_state() -> None:
     join = n2_joined_with(replace(request(), unrecorded=(result(4),)))
 
-    assert join.told_later("n2", (result(4), result(5)))
+    assert join.add_late_results("n2", (result(4), result(5)))
     entry = join.find("n2")
     assert entry is not None
     assert entry.request is not None
@@ -285,7 +285,7 @@ def test_a_result_that_comes_after_its_members_state_is_written_is_written_by_it
     assert entry is not None
     entry.recorded = True
 
-    assert not join.told_later("n2", (result(5),))
+    assert not join.add_late_results("n2", (result(5),))
 
 
 def test_an_order_that_ended_before_the_state_is_written_is_waited_for_no_more() -> None:
@@ -311,7 +311,7 @@ def test_an_acknowledgement_counts_only_when_the_last_offer_was_answered() -> No
         member.answer_offer(False, T0)
     assert not member.acknowledged(TERM)
 
-    member.table_here(ResourceTable((), (), None), False)
+    member.on_resource_table(ResourceTable((), (), None), False)
     assert member.acknowledged(TERM)
 
 
@@ -336,7 +336,7 @@ def test_a_dc_that_goes_on_asks_only_those_for_all_of_their_state_whom_it_does_n
     joining.join.begin(MEMBERS, {}, request(), T0, known, before)
     assert [effect.message.previous for effect in joining.asked() if isinstance(effect, Say)] == [before, NO_TERM]
 
-    joining.join.tell_all("n2")
+    joining.join.require_full_state("n2")
     joining.join.offer("n2", T0)
     assert [effect.message.previous for effect in joining.asked() if isinstance(effect, Say)] == [NO_TERM]
 

@@ -6,7 +6,15 @@ from cib.configuration import ConfiguredNode, nodes
 from cib.requests import Request
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.messages import ApplyCib, UpdateAttribute
-from crmd.recorded.left_running import LeftResource, LeftRunningMark, from_text, marks, sentence, to_text, withhold
+from crmd.recorded.left_running import (
+    LeftResource,
+    LeftRunningMark,
+    from_text,
+    marks,
+    to_text,
+    withheld_notice,
+    withhold,
+)
 from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, ResourceRef, Synapse
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
 
@@ -49,7 +57,7 @@ def test_a_start_elsewhere_is_withheld_with_all_that_waits_for_it():
     lighter, withheld = withhold(whole, LEFT, 2)
     assert left_in(lighter) == ["mail_start_0"]
     assert [(each.resource, each.node) for each in withheld] == [("vip", "a")]
-    assert "vip on a" in sentence(withheld)
+    assert "vip on a" in withheld_notice(withheld)
     assert len(whole.synapses) == 4
 
 

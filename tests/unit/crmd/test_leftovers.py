@@ -8,7 +8,7 @@ from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import node_history
 from crmd.messages import ApplyCib, CleanupResource, Done
-from crmd.recorded.clearing import forget_last_failure
+from crmd.recorded.clearing import clear_last_failure
 from lab.simulator.stage import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib, dummy, group
@@ -116,10 +116,10 @@ def test_the_last_failure_goes_with_the_count_and_nothing_else() -> None:
     world.write(world.view.record_result("n1", failure))
     world.write(world.view.record_result("n1", result(4, "stop")))
     assert {entry.entry for entry in node_history(world.document, "n1")} == {"a_last_failure_0", "a_last_0"}
-    assert forget_last_failure(world.view, "n1", "b") == []
-    world.write(forget_last_failure(world.view, "n1", "a:0"))
+    assert clear_last_failure(world.view, "n1", "b") == []
+    world.write(clear_last_failure(world.view, "n1", "a:0"))
     assert [entry.entry for entry in node_history(world.document, "n1")] == ["a_last_0"]
-    assert forget_last_failure(world.view, "n1", "a") == []
+    assert clear_last_failure(world.view, "n1", "a") == []
 
 
 def test_a_cleanup_by_name_that_meets_a_deletion_gives_up_only_what_the_cluster_would_not_stop() -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.classic.files import HaCfUnusable, read_ha_cf_apart, read_plan
+from crmd.classic.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
 from crmd.classic.to_cib import ImportRefused, describe
 
 HA_CF = """# example
@@ -50,7 +50,7 @@ def crmd(config: Path, *options: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_all_classic_files_are_read_into_one_plan(config: Path) -> None:
-    ha_cf = read_ha_cf_apart(config, "node1.example.com")
+    ha_cf = read_ha_cf_in_subprocess(config, "node1.example.com")
     plan = read_plan(config, ha_cf)
     assert plan is not None
     assert plan.stickiness == "INFINITY"
@@ -59,7 +59,7 @@ def test_all_classic_files_are_read_into_one_plan(config: Path) -> None:
 
 
 def test_no_haresources_means_nothing_to_import(config: Path) -> None:
-    ha_cf = read_ha_cf_apart(config, "node1.example.com")
+    ha_cf = read_ha_cf_in_subprocess(config, "node1.example.com")
     (config / "haresources").unlink()
     assert read_plan(config, ha_cf) is None
 
@@ -68,12 +68,12 @@ def test_errors_of_ha_cf_are_told_with_their_lines(config: Path) -> None:
     with (config / "ha.cf").open("a") as file:
         file.write("deadtime soon\n")
     with pytest.raises(HaCfUnusable, match=r"ha\.cf:12.*soon"):
-        read_ha_cf_apart(config, "node1.example.com")
+        read_ha_cf_in_subprocess(config, "node1.example.com")
 
 
 def test_errors_of_haresources_refuse_the_import(config: Path) -> None:
     (config / "haresources").write_text("node1.example.com Filesystem::x\n")
-    ha_cf = read_ha_cf_apart(config, "node1.example.com")
+    ha_cf = read_ha_cf_in_subprocess(config, "node1.example.com")
     with pytest.raises(ImportRefused, match=r"haresources:1: error: Filesystem has wrong arguments"):
         read_plan(config, ha_cf)
 
@@ -81,7 +81,7 @@ def test_errors_of_haresources_refuse_the_import(config: Path) -> None:
 def test_the_preview_prints_what_the_import_would_write(config: Path) -> None:
     done = crmd(config, "--import-preview")
     assert done.returncode == 0, done.stderr
-    ha_cf = read_ha_cf_apart(config, "node1.example.com")
+    ha_cf = read_ha_cf_in_subprocess(config, "node1.example.com")
     plan = read_plan(config, ha_cf)
     assert plan is not None
     assert done.stdout.splitlines() == describe(plan)

@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from crmd.daemon.loop_thread import LoopThread
+from crmd.daemon.loop_thread import WorkerThread
 
 
 def test_results_and_errors_come_in_the_order_of_the_work_into_the_event_loop() -> None:
@@ -15,7 +15,7 @@ def test_results_and_errors_come_in_the_order_of_the_work_into_the_event_loop() 
 
     async def scenario() -> None:
         here = threading.get_ident()
-        thread = LoopThread("test")
+        thread = WorkerThread("test")
         may_end = threading.Event()
 
         def hear(what: object) -> None:
@@ -42,7 +42,7 @@ def test_results_and_errors_come_in_the_order_of_the_work_into_the_event_loop() 
 
 def test_who_does_not_wait_any_more_is_told_nothing() -> None:
     async def scenario() -> None:
-        thread = LoopThread("test")
+        thread = WorkerThread("test")
         may_end = threading.Event()
         waiting = asyncio.create_task(thread.do(lambda: may_end.wait(60)))
         await asyncio.sleep(0.01)

@@ -47,11 +47,11 @@ def test_a_member_that_comes_later_gets_the_history_of_fencing():
 
 def test_a_limit_whose_timer_came_late_is_put_off_and_not_for_ever():
     timers, now = Timers(), 1000
-    timers.asked(SetTimer("limit", now))
-    assert timers.put_off("limit", now + 50) is None
+    timers.record(SetTimer("limit", now))
+    assert timers.postpone("limit", now + 50) is None
 
     for _ in range(4):
-        again = timers.put_off("limit", now + 500)
+        again = timers.postpone("limit", now + 500)
         assert again == SetTimer("limit", now + 1000)
         now = again.at
-    assert timers.put_off("limit", now + 500) is None
+    assert timers.postpone("limit", now + 500) is None

@@ -1,7 +1,7 @@
 """The member's small cores: results on their way, requests to lrmd, stopping by itself."""
 
 from crmd.events import ToExecutor, ToHeartbeat
-from crmd.member.open_orders import Ending, OpenOrders
+from crmd.member.open_orders import Ending, ExecutorRequests
 from crmd.member.recorder import RESEND_TIMER, Recorder
 from crmd.member.shutdown import LOCAL_STOP_KEY, ActiveResources, EverythingStopped, LocalStop, local_stamp
 from crmd.outbox import Outbox, TellDc, take
@@ -84,10 +84,10 @@ class TestRecorder:
 class TestOpenOrders:
     def setup_method(self) -> None:
         self.outbox = Outbox()
-        self.orders = OpenOrders(self.outbox)
+        self.orders = ExecutorRequests(self.outbox)
 
     def order(self, of: Operation) -> None:
-        self.orders.order(Order(STAMP, of))
+        self.orders.execute(Order(STAMP, of))
         take(self.outbox)
 
     def test_an_orders_result_is_kept_for_the_cib(self) -> None:
@@ -204,7 +204,7 @@ class TestStopping:
         active = ActiveResources()
         for number, name in enumerate(names):
             active.finished(finished(number, operation(name)))
-        self.stop = LocalStop(self.outbox, "n1", active, OpenOrders(self.outbox))
+        self.stop = LocalStop(self.outbox, "n1", active, ExecutorRequests(self.outbox))
         return active
 
     def ordered(self) -> list[str]:
@@ -254,7 +254,7 @@ class TestStopping:
         self.stop.begin("no view")
         take(self.outbox)
 
-        self.stop.again()
+        self.stop.retry()
         assert self.ordered() == ["a"]
 
     def test_a_stop_has_the_parameters_of_the_last_operation(self) -> None:

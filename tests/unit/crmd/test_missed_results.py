@@ -55,8 +55,8 @@ def test_a_result_that_was_left_out_at_the_join_gets_no_place_when_it_comes_agai
     world.write(world.view.member_joined("n1"))
 
     intake.missed("n1", (stop,), table)
-    intake.came("n1", (stop,), 0)
-    intake.turn_over(0)
+    intake.receive("n1", (stop,), 0)
+    intake.process_batch(0)
 
     assert written(world, outbox) == 1
     assert not world.view.history("n1", "a")
@@ -67,8 +67,8 @@ def test_a_result_of_an_earlier_life_that_comes_after_the_join_is_only_counted()
     intake = ResultIntake(outbox, world.view, no_routes(), Counting())
     world.write(world.view.member_joined("n1"))
 
-    intake.came("n1", (replace(result(4, "stop"), outdated=True),), 0)
-    intake.turn_over(0)
+    intake.receive("n1", (replace(result(4, "stop"), outdated=True),), 0)
+    intake.process_batch(0)
 
     assert written(world, outbox) == 1
     assert not world.view.history("n1", "a")

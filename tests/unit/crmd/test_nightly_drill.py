@@ -12,7 +12,7 @@ import pytest
 from cib.document import Document
 from crmd.daemon.nightly_drill import NightlyDrill
 from crmd.incidents.files import NodeIncidents
-from crmd.incidents.last_drill import FILE, Drilled, keep_drill, kept_drill
+from crmd.incidents.last_drill import FILE, Drilled, load_drill_result, save_drill_result
 from crmd.messages import ClusterState, Output
 from tests.unit.crmd.stack import cib, option
 
@@ -36,8 +36,12 @@ class Cluster:
             return state, self._document
 
         def ask(request):
-            told = NodeIncidents(0, []) if request.node in self.released else kept_drill(self.directory / request.node)
-            self.nodes[name].answered(Output(request.id, 0, zlib.compress(msgspec.json.encode(told))))
+            told = (
+                NodeIncidents(0, [])
+                if request.node in self.released
+                else load_drill_result(self.directory / request.node)
+            )
+            self.nodes[name].on_reply(Output(request.id, 0, zlib.compress(msgspec.json.encode(told))))
 
         def tell(events):
             self.told += [(name, each.values["desc"]) for each in events]
@@ -51,7 +55,7 @@ class Cluster:
         found = Drilled(int(self.clock.timestamp()), self.dc, (0, 1), (), alert="it is worse", about="n1")
         (self.directory / "found").write_bytes(msgspec.json.encode(found))
         for node in self.nodes.values():
-            asyncio.run(node.look())
+            asyncio.run(node.run_if_due())
         return [name for name, _ in self.told]
 
     def given(self):
@@ -70,7 +74,7 @@ def test_it_is_done_once_and_the_next_dc_compares_with_it(tmp_path):
 
 @pytest.mark.parametrize(("minutes", "told"), [(170, ["n1"]), (190, [])])
 def test_one_that_was_missed_is_made_up_for(tmp_path, minutes, told):
-    keep_drill(tmp_path / "n2", Drilled(int(TIME.timestamp()) - 86400, "n2", (0, 1), ()))
+    save_drill_result(tmp_path / "n2", Drilled(int(TIME.timestamp()) - 86400, "n2", (0, 1), ()))
     assert Cluster(tmp_path, began=TIME + timedelta(minutes=5)).at(minutes) == told
 
 

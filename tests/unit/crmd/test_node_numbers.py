@@ -58,8 +58,8 @@ def test_a_node_that_is_entered_under_another_id_keeps_its_state() -> None:
 def test_on_corosync_a_new_node_has_its_id_unless_another_one_is_known_by_that() -> None:
     document = running_cluster("n1", "n2", cib=cib(*STACK)).controller("n1").document
     numbers = NodeNumbers()
-    numbers.of_ring = {"n1": 7, "n3": 30, "n4": 2}
-    numbers.give(document, ["n1", "n3", "n4"])
+    numbers.corosync_ids = {"n1": 7, "n3": 30, "n4": 2}
+    numbers.assign(document, ["n1", "n3", "n4"])
     assert [numbers.id_of(document, name) for name in ("n1", "n3", "n4")] == ["1", "30", "31"]
     copy = WorkingCopy.from_bytes(document.to_bytes())
     enter_node(copy, "n3", "30")

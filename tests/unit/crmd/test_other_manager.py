@@ -3,7 +3,7 @@
 from cib.settings import set_node_attribute, set_property
 from cib.values.other_manager_mark import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
 from crmd.messages import ApplyCib
-from crmd.recorded.other_manager import looks_only, sentence
+from crmd.recorded.other_manager import passive_notice, probes_only
 from lab.simulator.stage import Stage
 from tests.unit.crmd.stack import attributes_of, cib, dummy, running_cluster
 from tests.unit.crmd.test_left_running import action, graph, left_in
@@ -22,9 +22,9 @@ def test_only_questions_are_left_and_what_follows_upon_them():
         (action(3, "monitor", "vip"), (2,)),
         (action(4, "stop", "web"), ()),
     )
-    assert left_in(looks_only(whole)) == ["vip_monitor_0"]
-    assert "node2" in sentence({"node2": {}})
-    assert "crm cluster engine" in sentence({"node2": {ENGINE: "corosync"}})
+    assert left_in(probes_only(whole)) == ["vip_monitor_0"]
+    assert "node2" in passive_notice({"node2": {}})
+    assert "crm cluster engine" in passive_notice({"node2": {ENGINE: "corosync"}})
 
 
 def test_nothing_is_done_before_the_last_node_has_come_over():

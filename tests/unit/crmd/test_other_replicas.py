@@ -45,7 +45,7 @@ def test_what_is_wrong_with_the_question_and_a_node_that_is_away_are_told(cluste
 def test_a_question_whose_answer_was_lost_with_the_view_does_not_wait_for_ever() -> None:
     tools = Tools(incarnation=1000)
     tools.membership.view = View(1, "n1", (Member("n1", 1), Member("n2", 1)))
-    tools.clients.asked(ClientAsked(7, QueryNode(2, "n2", VERSION)), Milliseconds(0))
+    tools.clients.submit(ClientAsked(7, QueryNode(2, "n2", VERSION)), Milliseconds(0))
     (asked,) = take(tools.outbox)
     assert isinstance(asked, Say)
     assert asked.to == ("n2",)

@@ -100,16 +100,16 @@ def test_time_without_a_node_counts_while_the_same_majority_is_together() -> Non
         seen.installed(message, Milliseconds(at), fencing=True)
 
     install(1, 5, view(1, "a", "b", "c", "d", "e"))
-    assert seen.without("e") is None
+    assert seen.excluded_since("e") is None
     install(100, 4, view(2, "a", "b", "c", "d"), "e")
     install(200, 3, view(3, "a", "b", "c"), "d")
-    assert (seen.without("e"), seen.without("d")) == (100, 200)
+    assert (seen.excluded_since("e"), seen.excluded_since("d")) == (100, 200)
     install(300, 3, view(4, "a", "b", "c"), "c")
-    assert seen.without("e") == 300, "c was elsewhere in between, perhaps with e"
+    assert seen.excluded_since("e") == 300, "c was elsewhere in between, perhaps with e"
     install(400, 2, view(5, "a", "b"), "c")
-    assert seen.without("e") is None, "no majority"
+    assert seen.excluded_since("e") is None, "no majority"
     seen.lost()
-    assert seen.without("e") is None
+    assert seen.excluded_since("e") is None
 
 
 def test_two_nodes_never_count_on_it() -> None:
@@ -119,4 +119,4 @@ def test_two_nodes_never_count_on_it() -> None:
     )
     alone = Quorum(True, "two_node", 1, 2, config_writes=True)
     seen.installed(ViewInstalled(view(2, "a"), alone, (), ("b",), Milliseconds(0)), Milliseconds(2), fencing=True)
-    assert seen.without("b") is None
+    assert seen.excluded_since("b") is None

@@ -11,7 +11,7 @@ import pytest
 from cib.schema import validate
 from cib.store import Store
 from crmd.corosync_conf import PLACED
-from crmd.pacemaker_files import DIRECTORY, REFUSED, SIGNATURE, give_back, open_store, show, take_over
+from crmd.pacemaker_files import DIRECTORY, REFUSED, SIGNATURE, open_store, restore_originals, take_over, update_mirror
 
 PACEMAKERS = {"cib.xml": b"<theirs/>", "cib.xml.sig": b"0", "cib-0.raw": b"<older/>", "cib.last": b"1"}
 
@@ -41,7 +41,7 @@ class Machine:
 
     def start(self) -> Store:
         store = open_store(self.root, self.ours, validate)
-        show(self.root, self.ours)
+        update_mirror(self.root, self.ours)
         return store
 
     def runs(self) -> tuple[str, int]:
@@ -71,9 +71,9 @@ def test_the_configuration_and_its_archives_are_there_and_pacemakers_come_back(m
     assert [content for name, content in machine.files().items() if name.endswith(".raw")] == []
     shutil.copy(machine.ours / "cib-0.raw", machine.ours / "cib-10.raw")
     (machine.ours / "cib-0.raw").rename(machine.ours / "cib-7.raw")
-    show(machine.root, machine.ours)
+    update_mirror(machine.root, machine.ours)
     assert sorted(machine.files()) == ["cib-7.raw", "cib.xml", SIGNATURE, "shadow.mine"], "all but the present one"
-    give_back(machine.root)
+    restore_originals(machine.root)
     assert machine.files() == before
     assert os.listdir(machine.theirs.parent) == ["cib"]
 
@@ -142,9 +142,9 @@ def test_an_interruption_loses_none_of_pacemakers_files(machine: Machine, renami
     with monkeypatch.context() as patched:
         patched.setattr(os, "rename", until_the_power_goes)
         with pytest.raises(OSError, match="no power"):
-            (take_over(machine.root), give_back(machine.root))
+            (take_over(machine.root), restore_originals(machine.root))
     assert machine.runs() == ("now", 5)
-    give_back(machine.root)
+    restore_originals(machine.root)
     assert machine.files() == before
 
 
@@ -152,5 +152,5 @@ def test_a_directory_that_is_a_link_is_left_alone(machine: Machine) -> None:
     before = machine.files()
     machine.theirs.symlink_to(machine.theirs.rename(machine.root / "elsewhere"))
     assert machine.runs() == ("now", 5)
-    give_back(machine.root)
+    restore_originals(machine.root)
     assert machine.files() == before

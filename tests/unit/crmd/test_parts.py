@@ -6,12 +6,12 @@ from cib.replication.history import start
 from cib.requests import Request
 from cib.typed.initial import empty_document
 from crmd.events import ControllerSettings, ToHeartbeat
-from crmd.leaving import Leaving
+from crmd.leaving import NodeShutdown
 from crmd.local_replica import MarkWrite, NodeWrite
 from crmd.member.accepted_dc import OfferVerdict
 from crmd.member.follower import Follower, LetGo
 from crmd.member.local_executor import LocalExecutor
-from crmd.member.membership import KnownMembership, in_words
+from crmd.member.membership import KnownMembership, describe_view
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import NO_TERM, Offer, OrderDone, Term
@@ -59,7 +59,7 @@ class TestMembership:
         assert membership.controllers_up() == {"n1": True, "n2": True}
 
     def test_a_view_is_told_in_a_line(self) -> None:
-        assert in_words(view(2, N1, left=("n2",), lost=("n3",))) == "view 2: n1; lost n3; left n2"
+        assert describe_view(view(2, N1, left=("n2",), lost=("n3",))) == "view 2: n1; lost n3; left n2"
 
 
 class Replica:
@@ -100,7 +100,7 @@ class Node:
         assert member.judge_offer("n1", Offer(TERM, 1, NO_TERM)) is OfferVerdict.ACCEPT
         member.serve_oneself(quorate=True)
         settings = ControllerSettings("n2", 1, "u")
-        self.leaving = Leaving(
+        self.leaving = NodeShutdown(
             self.outbox, settings, self.membership, self.executor, member, view_of_cib, self.cib, lambda _ability: True
         )
 
@@ -108,8 +108,8 @@ class Node:
 class TestLeaving:
     def test_the_wish_is_written_and_what_is_waited_for_is_told(self) -> None:
         node = Node("web")
-        node.leaving.asked("an update", T0)
-        node.leaving.tell_waits(gone=False)
+        node.leaving.request("an update", T0)
+        node.leaving.report_progress(gone=False)
         asked = take(node.outbox)
         assert node.cib.writers == [NodeWrite()]
         assert LEAVE_TIMER.at(10_000) in asked

@@ -11,7 +11,7 @@ from cib.operations import apply_requests
 from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.typed.initial import empty_document
-from crmd.daemon.pengine_worker import PolicyWorker
+from crmd.daemon.pengine_worker import SchedulerProcess
 from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
 from ipc.note import Note
 
@@ -49,7 +49,7 @@ class Bench:
         self.said: list[Scheduled | ScheduleFailed] = []
         self.notes: list[Note] = []
         self._heard = asyncio.Event()
-        self.worker = PolicyWorker(
+        self.worker = SchedulerProcess(
             self.document.to_compact_bytes, self._hear, self.notes.append, command, work_limit_s=work_limit_s
         )
         self.task = asyncio.create_task(self.worker.run())

@@ -8,9 +8,9 @@ from cib.configuration import node_id
 from cib.document import Document
 from cib.requests import Request
 from cib.typed.status_view import transient_attributes
-from cib.typed.transient import may_decide
+from cib.typed.transient import may_affect_scheduling
 from crmd.events import ClientAsked
-from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, DELETED_MAX, PrivateAttributes, excess
+from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, DELETED_MAX, PrivateAttributes, limit_error
 from crmd.messages import ApplyCib, Done, Failed, PrivateValues, QueryPrivate, UpdateAttribute
 from ipc import exit_codes
 from lab.simulator.earlier_members import earlier_members
@@ -185,7 +185,11 @@ def test_what_is_too_much_is_refused_and_changes_nothing() -> None:
     assert (refused.rc, str(BYTES_MAX) in refused.text) == (exit_codes.DATA_ERROR, True)
     assert seen(cluster, "n1", "more") == {}
     full = {str(number): "" for number in range(ATTRIBUTES_MAX)}
-    assert [bool(excess("n2", full, *each)) for each in (("a", "1"), ("0", "1"), ("a", None))] == [True, False, False]
+    assert [bool(limit_error("n2", full, *each)) for each in (("a", "1"), ("0", "1"), ("a", None))] == [
+        True,
+        False,
+        False,
+    ]
 
 
 def test_access_lists_hold_as_if_they_stood_in_the_status() -> None:
@@ -293,7 +297,7 @@ def test_a_value_that_moves_all_the_time_ends_no_transition(earlier: tuple[str, 
 )
 def test_which_attributes_a_decision_may_depend_on(constraint: str, name: str, decides: bool) -> None:
     xml = f"<cib><configuration><constraints>{constraint}</constraints></configuration></cib>"
-    assert may_decide(Document.from_bytes(xml.encode()), name) is decides
+    assert may_affect_scheduling(Document.from_bytes(xml.encode()), name) is decides
 
 
 def test_a_value_that_waits_is_told_where_it_was_set_until_the_cib_has_it() -> None:

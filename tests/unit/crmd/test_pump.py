@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 
-from crmd.daemon.event_loop import Pump
+from crmd.daemon.event_loop import EventPump
 from crmd.events import Effect, Event, HeartbeatGone, Paused, ScheduleFailed, WallClock
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -19,7 +19,7 @@ class Bench:
         self.heard: list[tuple[int, Event]] = []
         self.performed: list[Effect] = []
         self.answers: dict[str, list[Effect]] = {}
-        self.pump = Pump(self.handle, self.performed.append, self.clock, self.wall_clock)
+        self.pump = EventPump(self.handle, self.performed.append, self.clock, self.wall_clock)
 
     def clock(self) -> Milliseconds:
         return Milliseconds(self.now)
@@ -154,7 +154,7 @@ def test_an_event_that_takes_too_long_is_noted_with_its_name() -> None:
         bench.performed.append(effect)
         bench.now += 60
 
-    bench.pump = Pump(bench.handle, slow, bench.clock, bench.wall_clock)
+    bench.pump = EventPump(bench.handle, slow, bench.clock, bench.wall_clock)
     bench.answers["HeartbeatGone"] = [Note("info", "a", "work")]
     bench.run(lambda: bench.pump.post(HeartbeatGone()))
     note = bench.performed[1]

@@ -15,11 +15,11 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
-from crmd.asker import Asker
+from crmd.asker import Requester
 from crmd.messages import ApplyCib, CibContent, ClientReply, ClientRequest, Done, Failed, QueryCib, QueryNode
 from crmd.serving import api as client_api
 from crmd.serving.api import ClientApi
-from crmd.serving.query_process import QueryProcesses, QueryTookTooMuch
+from crmd.serving.query_process import QueryLimitExceeded, QueryProcesses
 from crmd.wire import decode_reply, encode
 from ipc import unix
 
@@ -47,7 +47,9 @@ def test_the_answer_is_that_of_the_event_loop() -> None:
 
 
 def test_what_takes_too_long_is_given_up_and_says_what_was_exceeded() -> None:
-    with pytest.raises(QueryTookTooMuch, match=r"took more than 0\.2 s of processor time, and was given up") as caught:
+    with pytest.raises(
+        QueryLimitExceeded, match=r"took more than 0\.2 s of processor time, and was given up"
+    ) as caught:
         answered(Request("query", xpath=FOR_EVER), processor_s_max=0.2)
     assert caught.value.rc == 124
 
@@ -59,7 +61,7 @@ def test_what_takes_too_much_memory_is_given_up() -> None:
         processes = QueryProcesses(memory_max=100 << 20, command=[sys.executable, "-c", program])
         await processes.answer(Request("query", xpath="//a"), "", DOCUMENT)
 
-    with pytest.raises(QueryTookTooMuch, match=r"took more than 10\d MiB of memory"):
+    with pytest.raises(QueryLimitExceeded, match=r"took more than 10\d MiB of memory"):
         asyncio.run(ask())
 
 
@@ -106,7 +108,7 @@ class Node:
 
         asyncio.run(live())
 
-    def _ask(self, client: int, request: ClientRequest, user: str, asker: Asker) -> None:
+    def _ask(self, client: int, request: ClientRequest, user: str, asker: Requester) -> None:
         self.handed_over.append(request)
         self._api.answer(client, Done(request.id))
 

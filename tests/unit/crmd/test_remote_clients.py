@@ -110,7 +110,7 @@ def use_until_cut_off(client: Client) -> None:
 @pytest.fixture
 def door(node: Node, monkeypatch: pytest.MonkeyPatch) -> Door:
     monkeypatch.setattr(remote_session, "WRONG_LOGIN_PAUSE_S", 0.01)
-    monkeypatch.setattr(remote_gate, "LOOK_AGAIN_S", 0.1)
+    monkeypatch.setattr(remote_gate, "RECHECK_S", 0.1)
     monkeypatch.setattr(remote_users, "COST", (2, 1, 1))
     monkeypatch.setattr(remote_users, "NOBODY", remote_users.Password((2, 1, 1), b"", b""))
     return Door(node, monkeypatch)

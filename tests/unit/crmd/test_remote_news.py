@@ -6,10 +6,10 @@ from cib.document import Document
 from cib.patchset import diff
 from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, CibReplaced, ExecutorGone, FromExecutor, FromHeartbeat, FromLink, Link
-from crmd.incidents.facts import Came, FactCollector, NodeLost
+from crmd.incidents.facts import FactCollector, NodeJoined, NodeLost
 from crmd.peer_messages import Results
 from heartbeat.messages import NO_QUORUM, Member, View, ViewInstalled
-from manage.history.incidents import story
+from manage.history.incidents import describe_incident
 from tests.unit.crmd.test_alerts import finished
 from tests.unit.crmd.test_incidents import done, fenced, look, mail, watching
 from tests.unit.crmsh.remote_samples import ABSENT, CONNECTED, LOST, cluster
@@ -28,7 +28,9 @@ def documents(*situations):
 
 def alerts(*situations):
     watch = AlertWatch("n1")
-    steps = (watch.see(ExecutorGone(), effects, now, 100, attributes=False) for now, effects in documents(*situations))
+    steps = (
+        watch.detect(ExecutorGone(), effects, now, 100, attributes=False) for now, effects in documents(*situations)
+    )
     return [[f"{each.values['node']} {each.values['desc']}" for each in told] for told in steps]
 
 
@@ -49,7 +51,7 @@ def test_results_are_told_with_the_node_that_they_are_of():
     watch, ((document, _),) = AlertWatch("n1"), documents(CONNECTED)
 
     def told(event):
-        return [(e.values["node"], e.values["rsc"]) for e in watch.see(event, [], document, 100, attributes=False)]
+        return [(e.values["node"], e.values["rsc"]) for e in watch.detect(event, [], document, 100, attributes=False)]
 
     result = finished("start")
     assert told(FromExecutor(result)) == [("n1", "vip")]
@@ -66,11 +68,13 @@ def test_an_outage_on_a_remote_node_begins_with_its_loss():
         for now, effects in documents(CONNECTED, LOST, FENCED, CONNECTED)
         for fact in collector.facts(ExecutorGone(), effects, now, 100_000, 0)
     ]
-    assert [type(each) for each in facts[:2]] == [NodeLost, Came]
+    assert [type(each) for each in facts[:2]] == [NodeLost, NodeJoined]
     look(chronicle, [], mail("db7"), 2000)
     recovery = [facts[0], fenced(101_000, "db7"), done(103_000, "start", "n2")]
     (incident,) = look(chronicle, recovery, mail("n2"), 103_250)
-    assert story(incident, 200_000).startswith("db7 lost (silent); fenced after 1.0 s; mail on n2 after 3.0 s")
+    assert describe_incident(incident, 200_000).startswith(
+        "db7 lost (silent); fenced after 1.0 s; mail on n2 after 3.0 s"
+    )
 
 
 def test_what_runs_in_a_container_goes_with_its_host():

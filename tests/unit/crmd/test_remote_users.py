@@ -7,8 +7,8 @@ from crmd.remote_access import limits as remote_limits
 from crmd.remote_access.limits import (
     CONNECTIONS_MAX,
     OF_ONE_USER_MAX,
-    STRANGERS_MAX,
-    STRANGERS_OF_ONE_MAX,
+    UNAUTHENTICATED_MAX,
+    UNAUTHENTICATED_PER_ADDRESS_MAX,
     WAIT_MS,
     WRONG_MAX,
     AddressLimits,
@@ -78,9 +78,11 @@ def test_names_that_access_lists_could_not_hold_are_none(name: str) -> None:
 
 def test_strangers_leave_room_for_each_other() -> None:
     limits = AddressLimits()
-    assert [limits.connects("a") for _ in range(STRANGERS_OF_ONE_MAX)] == [""] * STRANGERS_OF_ONE_MAX
+    assert [limits.connects("a") for _ in range(UNAUTHENTICATED_PER_ADDRESS_MAX)] == [
+        ""
+    ] * UNAUTHENTICATED_PER_ADDRESS_MAX
     assert limits.connects("a")
-    for number in range(STRANGERS_MAX - STRANGERS_OF_ONE_MAX):
+    for number in range(UNAUTHENTICATED_MAX - UNAUTHENTICATED_PER_ADDRESS_MAX):
         assert not limits.connects(str(number))
     assert limits.connects("b")
     limits.leaves("a")
@@ -100,7 +102,7 @@ def test_those_who_have_logged_in_count_until_they_are_gone() -> None:
 
 def test_no_user_of_another_machine_takes_what_others_need() -> None:
     limits = AddressLimits()
-    for number in range((CONNECTIONS_MAX - STRANGERS_MAX) // OF_ONE_USER_MAX):
+    for number in range((CONNECTIONS_MAX - UNAUTHENTICATED_MAX) // OF_ONE_USER_MAX):
         user = f"user{number}"
         assert [limits.logged_in("a", user) for _ in range(OF_ONE_USER_MAX)] == [""] * OF_ONE_USER_MAX
         assert "of this user" in limits.logged_in("a", user)

@@ -3,7 +3,7 @@
 from cib.document import Document
 from cib.replication.history import HistoryPoint, start
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.result_places import call_place, newest_calls, unknown_resources, with_a_place
+from crmd.recorded.result_places import history_slot, newest_calls, recordable_results, unknown_resources
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OperationStatus, ResourceState, ResourceTable
 
 DUMMY = AgentName("ocf", "heartbeat", "Dummy")
@@ -62,21 +62,21 @@ def test_a_later_stop_is_past_an_earlier_start() -> None:
 def test_single_operations_share_a_place_and_each_recurring_one_has_its_own() -> None:
     history = (result("start", 0, 5), result("stop", 0, 7), result("monitor", 2000, 6))
     table = ResourceTable((ResourceState("a", DUMMY, history, (), (), unknown=False),), (), None)
-    assert newest_calls(table) == {call_place(history[0]): 7, call_place(history[2]): 6}
+    assert newest_calls(table) == {history_slot(history[0]): 7, history_slot(history[2]): 6}
     assert newest_calls(None) == {}
 
 
 def test_the_word_of_a_monitor_alone_is_no_history() -> None:
     """A resource with such a history would not be probed, although nobody knows whether it runs."""
     monitor, start = result("monitor", 2000, 6), result("start", 0, 5)
-    assert with_a_place((monitor,), lambda _resource: False) == ()
-    assert with_a_place((monitor,), lambda _resource: True) == (monitor,)
-    assert with_a_place((start, monitor), lambda _resource: False) == (start, monitor)
+    assert recordable_results((monitor,), lambda _resource: False) == ()
+    assert recordable_results((monitor,), lambda _resource: True) == (monitor,)
+    assert recordable_results((start, monitor), lambda _resource: False) == (start, monitor)
 
 
 def test_a_result_that_was_lost_removes_the_place_of_the_monitors_that_come_with_it() -> None:
     lost, monitor = result("stop", 0, 7, exit_code=int(OcfExit.UNKNOWN)), result("monitor", 2000, 6)
-    assert with_a_place((lost, monitor), lambda _resource: True) == (lost,)
+    assert recordable_results((lost, monitor), lambda _resource: True) == (lost,)
 
 
 def test_only_a_probe_or_another_single_operation_counts_as_history() -> None:

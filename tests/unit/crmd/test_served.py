@@ -2,12 +2,12 @@
 
 from crmd.messages import UpdateAttribute
 from manage.status.health import ALL_RUN, findings
-from manage.status.served import read_served
+from manage.status.served import read_status_with_services
 from tests.unit.crmd.stack import three
 
 
 def told(cluster, name="a"):
-    status = read_served(cluster.controller(cluster.acting_dc()).document.to_bytes())
+    status = read_status_with_services(cluster.controller(cluster.acting_dc()).document.to_bytes())
     (service,) = (each for each in status.services if name in (part.name for part in each.parts))
     assert service.is_served or ALL_RUN not in [each.text for each in findings(status, [], [])]
     return service
@@ -70,7 +70,7 @@ def without_history(cluster, node, **state):
     (element,) = document.root.iterfind(f"status/node_state[@uname='{node}']")
     element.remove(element.find("lrm"))
     element.attrib.update(state)
-    (service,) = (each for each in read_served(document).services if "a" in each.resources)
+    (service,) = (each for each in read_status_with_services(document).services if "a" in each.resources)
     return service
 
 

@@ -4,26 +4,28 @@ import asyncio
 
 import pytest
 
-from crmd.serving.fair_turns import FairTurns
+from crmd.serving.fair_turns import FairSemaphore
 from crmd.serving.quotas import (
     CONNECTIONS_MAX,
     OPEN_OF_ONE_MAX,
     SILENT_S,
     UNREAD_OF_ONE_MAX,
     WATCHES_OF_ONE_MAX,
-    NoRoom,
-    Seat,
+    ConnectionSlot,
+    QuotaExceeded,
     UserQuotas,
 )
 
 OF_ONE, OF_LIMITED = CONNECTIONS_MAX // 8, CONNECTIONS_MAX * 3 // 4
 
 
-def seat(who: str, *, since: float = 0.0, trusted: bool = False, silent: bool = False, unread: int = 0) -> Seat:
-    return Seat(who, trusted, since, lambda: unread, lambda: None, silent)
+def seat(
+    who: str, *, since: float = 0.0, trusted: bool = False, silent: bool = False, unread: int = 0
+) -> ConnectionSlot:
+    return ConnectionSlot(who, trusted, since, lambda: unread, lambda: None, silent)
 
 
-def fill(shares: UserQuotas, who: str, count: int, *, silent: bool = False) -> list[Seat]:
+def fill(shares: UserQuotas, who: str, count: int, *, silent: bool = False) -> list[ConnectionSlot]:
     seats = [seat(who, silent=silent) for _ in range(count)]
     assert [shares.enter(one, 0) for one in seats] == [None] * count
     return seats
@@ -33,13 +35,13 @@ def test_a_user_has_a_share_and_what_is_kept_for_root_is_no_users() -> None:
     shares = UserQuotas()
     for number in range(OF_LIMITED // OF_ONE):
         fill(shares, f"user{number}", OF_ONE)
-        with pytest.raises(NoRoom, match=f"{OF_ONE} connections of this user"):
+        with pytest.raises(QuotaExceeded, match=f"{OF_ONE} connections of this user"):
             shares.enter(seat(f"user{number}"), 0)
-    with pytest.raises(NoRoom, match="kept for root"):
+    with pytest.raises(QuotaExceeded, match="kept for root"):
         shares.enter(seat("another"), 0)
     held = [seat("root", trusted=True) for _ in range(CONNECTIONS_MAX - OF_LIMITED)]
     assert [shares.enter(one, 0) for one in held] == [None] * len(held)
-    with pytest.raises(NoRoom, match=f"{CONNECTIONS_MAX} connections are open"):
+    with pytest.raises(QuotaExceeded, match=f"{CONNECTIONS_MAX} connections are open"):
         shares.enter(seat("root", trusted=True), 0)
     shares.leave(held[0])
     shares.enter(seat("root", trusted=True), 0)
@@ -48,7 +50,7 @@ def test_a_user_has_a_share_and_what_is_kept_for_root_is_no_users() -> None:
 def test_who_never_asked_anything_makes_room_once_somebody_needs_it() -> None:
     shares = UserQuotas()
     silent = fill(shares, "alice", OF_ONE, silent=True)
-    with pytest.raises(NoRoom):
+    with pytest.raises(QuotaExceeded):
         shares.enter(seat("alice"), SILENT_S / 2)
     assert shares.enter(seat("bob"), SILENT_S) is None, "there is room for him"
     assert shares.enter(seat("alice"), SILENT_S) is silent[0]
@@ -70,7 +72,7 @@ def test_a_connection_that_is_handed_over_counts_for_the_new_user() -> None:
     fill(shares, "remote alice", OF_ONE)
     gate = seat("uid 0", trusted=True)
     shares.enter(gate, 0)
-    with pytest.raises(NoRoom):
+    with pytest.raises(QuotaExceeded):
         shares.hand_over(gate, "remote alice", trusted=False, now=0)
     assert not gate.is_taken
 
@@ -81,7 +83,7 @@ def test_open_requests_count_until_they_are_answered_whatever_became_of_the_conn
     shares.enter(tool, 0)
     counted = [shares.ask(tool) for _ in range(OPEN_OF_ONE_MAX)]
     shares.leave(tool)
-    with pytest.raises(NoRoom, match="this user has 256 requests"):
+    with pytest.raises(QuotaExceeded, match="this user has 256 requests"):
         shares.ask(seat("alice"))
     for _ in range(2 * OPEN_OF_ONE_MAX):
         shares.ask(root)
@@ -100,11 +102,11 @@ def test_watches_and_unread_answers_are_counted_by_user() -> None:
     assert not shares.crowded(seat("bob"))
     for number in range(WATCHES_OF_ONE_MAX):
         shares.watch((one, two)[number % 2])
-    with pytest.raises(NoRoom, match="watches the cluster 64 times"):
+    with pytest.raises(QuotaExceeded, match="watches the cluster 64 times"):
         shares.watch(two)
 
 
-async def _order(turns: FairTurns, wanted: list[str], *, trusted: str = "") -> list[str]:
+async def _order(turns: FairSemaphore, wanted: list[str], *, trusted: str = "") -> list[str]:
     """In which order users have their turn who all came at the same time, while the first one is at it."""
     seen: list[str] = []
     release = asyncio.Event()
@@ -123,13 +125,13 @@ async def _order(turns: FairTurns, wanted: list[str], *, trusted: str = "") -> l
 
 
 def test_a_users_requests_wait_behind_his_own() -> None:
-    assert asyncio.run(_order(FairTurns(1), list("aaaaab"))) == list("abaaaa")
-    assert asyncio.run(_order(FairTurns(2, of_one=1), list("aaabbc"))) == list("abcaba")
+    assert asyncio.run(_order(FairSemaphore(1), list("aaaaab"))) == list("abaaaa")
+    assert asyncio.run(_order(FairSemaphore(2, of_one=1), list("aaabbc"))) == list("abcaba")
 
 
 def test_what_is_kept_is_for_the_trusted_alone() -> None:
     async def scenario() -> None:
-        turns = FairTurns(1, kept=1)
+        turns = FairSemaphore(1, kept=1)
         async with turns.turn("alice"):
             other = asyncio.create_task(turns.turn("bob").__aenter__())
             async with asyncio.timeout(1), turns.turn("root", trusted=True):
@@ -141,7 +143,7 @@ def test_what_is_kept_is_for_the_trusted_alone() -> None:
 
 def test_who_gives_up_waiting_takes_no_turn_with_him() -> None:
     async def scenario() -> None:
-        turns = FairTurns(1)
+        turns = FairSemaphore(1)
         async with turns.turn("alice"):
             tasks = [asyncio.create_task(turns.turn("bob").__aenter__()) for _ in range(3)]
             await asyncio.sleep(0)

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from cib.replication.apart import ApartResult, DocumentRead, Examine, Examined, ReadDocument
+from cib.replication.apart import BackgroundResult, DocumentRead, Examine, Examined, ReadDocument
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.reports import Report
-from crmd.daemon.apart_worker import ApartWorker
-from crmd.daemon.link import Link
+from crmd.daemon.apart_worker import ValidationThread
+from crmd.daemon.link import ReconnectingClient
 from crmd.daemon.pe_inputs import InputFiles, as_input
 from crmd.log import NoteLog
 from ipc.note import Note
@@ -98,7 +98,7 @@ def test_a_link_is_made_again_after_a_refusal_and_after_an_end() -> None:
             story.append("up")
             link.send(len(story))
 
-        link: Link[int, str] = Link(
+        link: ReconnectingClient[int, str] = ReconnectingClient(
             connect,
             connected=connected,
             received=story.append,
@@ -123,16 +123,16 @@ def test_what_is_done_apart_leaves_the_event_loop_free_and_ends_in_its_order() -
         assert may_end.wait(60)
         return ()
 
-    async def work() -> list[ApartResult]:
-        done: list[ApartResult] = []
+    async def work() -> list[BackgroundResult]:
+        done: list[BackgroundResult] = []
         ended = asyncio.Event()
 
-        def post(event: ApartResult) -> None:
+        def post(event: BackgroundResult) -> None:
             done.append(event)
             if len(done) == 2:
                 ended.set()
 
-        worker = ApartWorker(slow, post, lambda error: pytest.fail(repr(error)))
+        worker = ValidationThread(slow, post, lambda error: pytest.fail(repr(error)))
         worker.put(Examine(1, b"<cib/>"))
         worker.put(ReadDocument(2, b"<cib"))
         assert await asyncio.to_thread(began.wait, 10)
@@ -155,7 +155,7 @@ def test_a_defect_in_what_is_done_apart_is_told() -> None:
 
     async def work() -> BaseException:
         told: asyncio.Future[BaseException] = asyncio.get_running_loop().create_future()
-        worker = ApartWorker(broken, lambda event: pytest.fail(repr(event)), told.set_result)
+        worker = ValidationThread(broken, lambda event: pytest.fail(repr(event)), told.set_result)
         worker.put(Examine(1, b"<cib/>"))
         error = await asyncio.wait_for(told, 60)
         worker.close()

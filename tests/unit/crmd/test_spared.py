@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from cib.replication.history import start
 from cib.values.version import CibVersion
 from crmd.dc.join import JoinMember, JoinPhase
-from crmd.dc.quarantine import spared
+from crmd.dc.quarantine import lost_idle_nodes
 from crmd.peer_messages import NO_TERM, JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
 from heartbeat.messages import Member
@@ -28,33 +28,37 @@ def here(name: str, served: Term = LAST, phase: JoinPhase = JoinPhase.CONFIRMED)
 
 def test_a_node_that_was_held_back_and_falls_silent_is_spared() -> None:
     rows = {"n1": MEMBER, "n2": MEMBER, "n3": HELD}
-    assert spared((here("n1"), here("n2")), rows, tuple(rows), {}) == ("n3",)
-    assert spared((here("n1"),), {**rows, "n2": DOWN}, tuple(rows), {}) == ("n3",)
-    assert spared((here("n1"),), rows, tuple(rows), {"n2": 1}) == ("n3",), "n2 said goodbye"
+    assert lost_idle_nodes((here("n1"), here("n2")), rows, tuple(rows), {}) == ("n3",)
+    assert lost_idle_nodes((here("n1"),), {**rows, "n2": DOWN}, tuple(rows), {}) == ("n3",)
+    assert lost_idle_nodes((here("n1"),), rows, tuple(rows), {"n2": 1}) == ("n3",), "n2 said goodbye"
 
 
 def test_one_that_could_run_something_is_not() -> None:
     rows = {"n1": MEMBER, "n2": MEMBER, "n3": MEMBER}
-    assert spared((here("n1"), here("n2")), rows, tuple(rows), {}) == ()
+    assert lost_idle_nodes((here("n1"), here("n2")), rows, tuple(rows), {}) == ()
     waits = replace(MEMBER, pending=True)
-    assert spared((here("n1"), here("n2")), {**rows, "n3": waits}, tuple(rows), {}) == (), "it runs what it had"
+    assert lost_idle_nodes((here("n1"), here("n2")), {**rows, "n3": waits}, tuple(rows), {}) == (), (
+        "it runs what it had"
+    )
 
 
 @pytest.mark.parametrize("other", [MEMBER, LOST, None])
 def test_nobody_is_spared_when_somebody_else_is_out_of_reach_who_may_give_it_something(other: NodeRow | None) -> None:
     rows = {"n1": MEMBER, "n3": HELD} | ({"n2": other} if other else {})
-    assert spared((here("n1"),), rows, ("n1", "n2", "n3"), {}) == ()
+    assert lost_idle_nodes((here("n1"),), rows, ("n1", "n2", "n3"), {}) == ()
 
 
 def test_nobody_is_spared_when_a_member_has_obeyed_another_dc_since() -> None:
     rows = {"n1": MEMBER, "n2": MEMBER, "n3": HELD}
-    assert spared((here("n1"), here("n2", Term(5, 1, "n2"))), rows, tuple(rows), {}) == ()
-    assert spared((here("n1"), here("n2", NO_TERM)), rows, tuple(rows), {}) == (), "a new controller, or an old release"
-    assert spared((here("n1"), here("n2", phase=JoinPhase.GONE)), rows, tuple(rows), {}) == ()
+    assert lost_idle_nodes((here("n1"), here("n2", Term(5, 1, "n2"))), rows, tuple(rows), {}) == ()
+    assert lost_idle_nodes((here("n1"), here("n2", NO_TERM)), rows, tuple(rows), {}) == (), (
+        "a new controller, or an old release"
+    )
+    assert lost_idle_nodes((here("n1"), here("n2", phase=JoinPhase.GONE)), rows, tuple(rows), {}) == ()
 
 
 def test_two_nodes_that_lose_each_other_do_not_both_spare_the_other() -> None:
     """Both were held back: n1 as DC, with nothing to run. Both would start everything."""
     rows = {"n1": HELD, "n3": HELD}
-    assert spared((here("n1"),), rows, tuple(rows), {}) == ("n3",)
-    assert spared((here("n3"),), rows, tuple(rows), {}) == ()
+    assert lost_idle_nodes((here("n1"),), rows, tuple(rows), {}) == ("n3",)
+    assert lost_idle_nodes((here("n3"),), rows, tuple(rows), {}) == ()

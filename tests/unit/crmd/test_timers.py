@@ -2,7 +2,7 @@
 
 from crmd.dc.transition import ACTION_TIMER
 from crmd.member.election import VOTE_TIMER
-from crmd.timers import Timers, Whose, timer_of
+from crmd.timers import TimerOwner, Timers, timer_of
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 
@@ -16,13 +16,13 @@ def test_a_timer_comes_back_from_the_shell_as_it_was() -> None:
 
 def test_those_that_are_set_are_listed_the_next_first() -> None:
     timers = Timers()
-    timers.asked(VOTE_TIMER.at(900))
-    timers.asked(ACTION_TIMER.of(1, 2).at(500))
-    timers.asked(VOTE_TIMER.at(300))
+    timers.record(VOTE_TIMER.at(900))
+    timers.record(ACTION_TIMER.of(1, 2).at(500))
+    timers.record(VOTE_TIMER.at(300))
     assert timers.waiting == (VOTE_TIMER.at(300), ACTION_TIMER.of(1, 2).at(500))
-    assert timers.of(Whose.DC) == (ACTION_TIMER.of(1, 2),)
+    assert timers.owned_by(TimerOwner.DC) == (ACTION_TIMER.of(1, 2),)
     timers.fired(VOTE_TIMER.name)
-    timers.asked(ACTION_TIMER.of(1, 2).off())
+    timers.record(ACTION_TIMER.of(1, 2).off())
     assert timers.waiting == ()
 
 
@@ -32,5 +32,5 @@ def test_a_controller_says_what_it_waits_for_and_only_a_dc_has_a_dcs_timers() ->
     for name in ("n1", "n2"):
         timers = [timer_of(timer.name) for timer in cluster.controller(name).timers]
         owners[name] = {timer.whose for timer in timers if timer is not None}
-    assert Whose.DC in owners["n1"]
-    assert owners["n2"] == {Whose.MEMBER}
+    assert TimerOwner.DC in owners["n1"]
+    assert owners["n2"] == {TimerOwner.MEMBER}

@@ -225,7 +225,7 @@ def test_limits_count_what_is_in_flight_in_other_transitions_too() -> None:
     assert not newer.over
 
     older.confirm(1, T0)
-    newer.go_on(T0)
+    newer.resume(T0)
 
     assert fired(take(outbox)) == [2]
 

@@ -10,14 +10,14 @@ from cib.configuration import nodes
 from cib.document import Document
 from cib.operations import apply_requests
 from cib.values.other_manager_mark import OTHER_MANAGER, from_text
-from crmsh.levels.confirmations import refuse_file
+from crmsh.levels.confirmations import require_live_cib
 from crmsh.shell.dry_run_backend import DryRunBackend
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Ucast
 from host.adopting import cib_secrets, from_pacemaker, handed_tickets, unit_settings
 from host.adopting.converting import our_authkeys, our_cib, our_ha_cf
 from host.adopting.corosync_conf import read_corosync_conf
-from host.adopting.from_pacemaker import their_configuration
+from host.adopting.from_pacemaker import configuration_for_pacemaker
 from host.adopting.objections import Sbd, objections
 from host.joining.messages import File, Interface
 from host.joining.node_files import FROM_PACEMAKER
@@ -141,7 +141,7 @@ def test_the_configuration_begins_in_maintenance_with_what_agents_have_noted():
     assert marks == {"a": {"master-db": "10"}, "b": {}}
     assert b"dc-version" not in ours
     assert b'name="maintenance-mode" value="true"' in ours
-    back = their_configuration(Document.from_bytes(ours), theirs()).to_disk_bytes()
+    back = configuration_for_pacemaker(Document.from_bytes(ours), theirs()).to_disk_bytes()
     assert b'name="dc-version" value="2.1.5"' in back
     assert OTHER_MANAGER.encode() not in back
     assert b'<primitive id="db"' in back
@@ -203,14 +203,14 @@ def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkey
     monkeypatch.setattr(from_pacemaker.service, "stop", lambda: None)
     monkeypatch.setattr(from_pacemaker.service, "enable", lambda wanted=True: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
-    before = from_pacemaker.Theirs(read_corosync_conf(CONF, "corosync.conf"), b"k" * 256, theirs())
+    before = from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "corosync.conf"), b"k" * 256, theirs())
     with pytest.raises(Failure, match="no room"):
         from_pacemaker.adopt(before, directories, lambda text: None)
     assert not (directories.config / "ha.cf").exists()
     assert not (directories.state / FROM_PACEMAKER).exists(), "there is nothing to go back from"
     assert done[-4:] == [
         ("start", ("pacemaker",)),
-        ("forget_option", from_pacemaker.BEGUN),
+        ("forget_option", from_pacemaker.FIRST_NODE_OPTION),
         ("unmark",),
         ("set_option", "maintenance-mode", "false"),
     ]
@@ -238,18 +238,18 @@ def test_other_ways_to_count_votes_are_known():
 
 
 def test_secrets_come_as_pacemaker_reads_them_and_go_back_signed(tmp_path, monkeypatch):
-    monkeypatch.setattr(cib_secrets, "OF_PACEMAKER", tmp_path / "theirs")
+    monkeypatch.setattr(cib_secrets, "PACEMAKER_SECRETS", tmp_path / "theirs")
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
-    cib_secrets.give_back({"db/password": b"abc"})
+    cib_secrets.write_pacemaker_secrets({"db/password": b"abc"})
     assert (tmp_path / "theirs/db/password.sign").read_text() == "900150983cd24fb0d6963f7d28e17f72\n"
     assert (tmp_path / "theirs/db/password").stat().st_mode & 0o077 == 0
     (tmp_path / "theirs/db/password").write_text(" a b \nmore\n")
-    from_pacemaker.JoinFiles(directories).put(cib_secrets.our_files(cib_secrets.of_pacemaker()))
+    from_pacemaker.JoinFiles(directories).put(cib_secrets.our_files(cib_secrets.read_pacemaker_secrets()))
     assert read_secret(directories, "db", "password") == " a b"
-    assert cib_secrets.of_ours(directories) == {"db/password": b" a b"}
-    assert len(list(cib_secrets.against_going_back({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2
+    assert cib_secrets.read_own_secrets(directories) == {"db/password": b" a b"}
+    assert len(list(cib_secrets.rollback_objections({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2
     needs = '<instance_attributes id="i"><nvpair id="n" name="key" value="lrm://"/></instance_attributes>'
-    (told,) = cib_secrets.missing(theirs(DB.format("Dummy", needs)), cib_secrets.of_pacemaker())
+    (told,) = cib_secrets.missing(theirs(DB.format("Dummy", needs)), cib_secrets.read_pacemaker_secrets())
     assert "no value for key of db" in told
 
 
@@ -261,8 +261,8 @@ def test_a_ticket_is_brought_again_only_where_it_has_changed():
 
     def a_node_comes():
         left = old.copy()
-        apply_requests(old, handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(left))))
-        apply_requests(new, handed_tickets.merging(handed_tickets.bringing(left, new)))
+        apply_requests(old, handed_tickets.merge_requests(handed_tickets.status_with_marks(handed_tickets.marks(left))))
+        apply_requests(new, handed_tickets.merge_requests(handed_tickets.changes_to_transfer(left, new)))
 
     for name in ("A", "B", "C"):
         switch(old, name, "true")
@@ -299,7 +299,7 @@ def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files
     }.items():
         (unit_files / name).parent.mkdir(exist_ok=True)
         (unit_files / name).write_text(text)
-    found = unit_settings.of_pacemaker(theirs(WEB))
+    found = unit_settings.read_pacemaker_settings(theirs(WEB))
     assert found.unit == ("RequiresMountsFor=/srv", "After=sap.service", "After=multipathd.service")
     assert found.service == (
         "LimitNOFILE=9",
@@ -312,10 +312,10 @@ def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files
 def test_units_go_back_without_an_order_that_their_manager_does_not_know(unit_files):
     for unit in ("web.service", "old.service"):
         drop_in.provide(unit)
-    unit_settings.leave_units(to_pacemaker=theirs(WEB))
+    unit_settings.release_resource_units(to_pacemaker=theirs(WEB))
     assert drop_in.units() == ["web.service"]
     assert "Before=pacemaker.service" in drop_in.path_of("web.service").read_text()
-    unit_settings.leave_units()
+    unit_settings.release_resource_units()
     assert drop_in.units() == []
 
 
@@ -327,7 +327,7 @@ def test_a_trial_needs_no_cluster_until_it_reads():
             raise BackendError(102, "cannot reach the cluster on this node")
 
     trial = DryRunBackend(NoCluster())
-    refuse_file(SimpleNamespace(backend=trial))
+    require_live_cib(SimpleNamespace(backend=trial))
     assert trial.lines() == ["nothing was changed"]
     with pytest.raises(BackendError, match="cannot reach"):
         trial.read()

@@ -18,13 +18,13 @@ from crmsh.levels import cluster_backup
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from heartbeat.config.engine import keep_engine, kept_engine
+from heartbeat.config.engine import record_engine, recorded_engine
 from heartbeat.crypto.datagram_seal import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
 from host.backups import archive, restoring, survivors, taking
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
-from host.backups.fitting import fitted
+from host.backups.fitting import plan_restore
 from host.corosync.node_list import new_conf, with_node
 from host.joining import joining_node, service
 from host.joining.messages import Interface, Machine
@@ -119,12 +119,12 @@ def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_path: Path, no_systemd) -> None:
     stand_ins.place(old)
-    saved = from_bytes(to_bytes(taking.take(Document.from_bytes(CIB), directories(old), old)), "file")
+    saved = from_bytes(to_bytes(taking.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert saved.origin.tickets == ("site",)
     new = tmp_path / "new"
-    node = fitted(replace(saved, origin=SMALL.origin), machine(), {}, "file")
+    node = plan_restore(replace(saved, origin=SMALL.origin), machine(), {}, "file")
     restoring.restore(node.files, saved.origin, directories(new), print, new)
-    JoinFiles(directories(new)).keep()
+    JoinFiles(directories(new)).commit()
 
     back = files_of(new)
     assert b"ticket_state" not in back.pop("var/lib/pacekeeper/cib/cib.xml")
@@ -135,8 +135,11 @@ def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_p
 
 
 def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: Path, no_systemd, monkeypatch) -> None:
-    node = fitted(
-        replace(taking.take(Document.from_bytes(CIB), directories(old), old), origin=SMALL.origin), machine(), {}, ""
+    node = plan_restore(
+        replace(taking.create_backup(Document.from_bytes(CIB), directories(old), old), origin=SMALL.origin),
+        machine(),
+        {},
+        "",
     )
     (old / "usr/local/lib/pager").write_text("newer")
     (old / "etc/ha.d/authkeys").write_text("another")
@@ -161,29 +164,29 @@ def test_a_restored_cluster_starts_nothing_and_fences_nobody_whatever_its_config
 
     assert "start own" in plan(CIB)
     assert "fence n2" in plan(CIB)
-    restored = content(fitted(SMALL, machine(), {}, "file").files, "cib/cib.xml")
+    restored = content(plan_restore(SMALL, machine(), {}, "file").files, "cib/cib.xml")
     assert plan(restored) == ""
     assert Document.from_bytes(restored).version.admin_epoch == 1
 
 
 def test_links_follow_new_addresses_and_other_names_of_interfaces() -> None:
     there = machine("n2", Interface("ens3", "10.0.1.2", 24, 1500))
-    assert "no such interface" in fitted(SMALL, there, {}, "file").findings[0].text
-    node = fitted(SMALL, there, {"10.0.0.1": "10.0.1.1", "10.0.0.2": "10.0.1.2"}, "file")
+    assert "no such interface" in plan_restore(SMALL, there, {}, "file").findings[0].text
+    node = plan_restore(SMALL, there, {"10.0.0.1": "10.0.1.1", "10.0.0.2": "10.0.1.2"}, "file")
     assert content(node.files, "ha.cf") == f"ucast ens3 10.0.1.1\nucast ens3 10.0.1.2\nnode {HERE} n2\n".encode()
     assert node.findings == ()
 
-    swapped = fitted(SMALL, machine(), {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
+    swapped = plan_restore(SMALL, machine(), {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
     assert [link.address for link in swapped.config.links] == ["10.0.0.2", "10.0.0.1"]
-    (finding,) = fitted(SMALL, machine("n2", replace(ETH0, address="10.0.0.9")), {}, "file").findings
+    (finding,) = plan_restore(SMALL, machine("n2", replace(ETH0, address="10.0.0.9")), {}, "file").findings
     assert finding.text == "n2 has the address 10.0.0.9 on eth0, the nodes had 10.0.0.1, 10.0.0.2"
     with pytest.raises(Failure, match=r"no ucast line has the address 10\.0\.0\.7"):
-        fitted(SMALL, machine(), {"10.0.0.7": "10.0.0.1"}, "file")
+        plan_restore(SMALL, machine(), {"10.0.0.7": "10.0.0.1"}, "file")
 
 
 def test_a_file_that_named_the_other_node_alone_serves_both() -> None:
     saved = with_ha_cf(f"ucast eth0 10.0.0.2\nnode {HERE} n2\n")
-    node = fitted(saved, machine("n2", replace(ETH0, address="10.0.0.2")), {}, "file")
+    node = plan_restore(saved, machine("n2", replace(ETH0, address="10.0.0.2")), {}, "file")
     assert [link.address for link in node.config.links] == ["10.0.0.2", "10.0.0.1"]
 
 
@@ -201,7 +204,7 @@ def test_a_file_that_named_the_other_node_alone_serves_both() -> None:
 )
 def test_a_backup_that_makes_no_node_of_this_machine_is_refused(backup: Backup, name: str, text: str) -> None:
     with pytest.raises(Failure, match=text):
-        fitted(backup, machine(name), {}, "file")
+        plan_restore(backup, machine(name), {}, "file")
 
 
 def repacked(change: dict[str, bytes | None], kind: bytes = tarfile.REGTYPE) -> bytes:
@@ -275,8 +278,8 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
     """Enter a line on the old node; returns whether it succeeded, and what it said."""
     for name, value in directories(old).environment().items():
         monkeypatch.setenv(name, value)
-    take = taking.take
-    monkeypatch.setattr(taking, "take", lambda document, places: take(document, places, old))
+    take = taking.create_backup
+    monkeypatch.setattr(taking, "create_backup", lambda document, places: take(document, places, old))
     monkeypatch.setattr(cluster_backup, "other_software", lambda **_: ())
 
     def entered(line: str) -> tuple[bool, str]:
@@ -327,7 +330,7 @@ def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_p
     monkeypatch.setattr(cluster_backup, "this_machine", lambda: loopback)
     namesake = Member(HERE, 1)
     beat = msgspec.msgpack.encode(Heartbeat(namesake, 1, "active", None, 0, 0, 0, (), True, "up"))
-    datagram = DatagramSealer(fitted(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)
+    datagram = DatagramSealer(plan_restore(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)
     open_links = survivors.open_links
 
     def with_a_heartbeat(*arguments):
@@ -365,10 +368,10 @@ def test_a_cluster_of_ipv6_is_restored_in_another_network() -> None:
     origin = replace(SMALL.origin, interfaces=(Interface("eth0", "fd00::1", 64, 1500),))
     backup = replace(SMALL, origin=origin, files=(replace(SMALL.files[0], content=text), SMALL.files[1]))
     here = Machine(HERE, "1", 0, (ETH0, Interface("ens3", "fd11::1", 64, 1500)))
-    node = fitted(backup, here, {"fd00::1": "fd11::1", "fd00::2": "fd11::2"}, "saved")
+    node = plan_restore(backup, here, {"fd00::1": "fd11::1", "fd00::2": "fd11::2"}, "saved")
     assert [(link.device, link.address) for link in node.config.links] == [("ens3", "fd11::2"), ("ens3", "fd11::1")]
     assert node.findings == ()
-    (finding,) = fitted(backup, here, {}, "saved").findings
+    (finding,) = plan_restore(backup, here, {}, "saved").findings
     assert finding.text.endswith("link on eth0, and this machine has no such interface with an IPv6 address")
 
 
@@ -383,21 +386,21 @@ def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, 
         (old / name).parent.mkdir(parents=True, exist_ok=True)
         (old / name).write_bytes(data)
     stand_ins.place(old, keeps_corosync=True)
-    saved = from_bytes(to_bytes(taking.take(Document.from_bytes(CIB), directories(old), old)), "file")
+    saved = from_bytes(to_bytes(taking.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert "corosync" in saved.origin.packaged.values()
     there = machine(interface=replace(ETH0, address="10.0.0.2"))
-    assert "had the address 10.0.0.1" in fitted(saved, there, {}, "file").findings[0].text
+    assert "had the address 10.0.0.1" in plan_restore(saved, there, {}, "file").findings[0].text
     with pytest.raises(Failure, match=r"no node with the address 10\.9\.9\.9"):
-        fitted(saved, there, {"10.9.9.9": "10.0.0.2"}, "file")
+        plan_restore(saved, there, {"10.9.9.9": "10.0.0.2"}, "file")
 
-    node = fitted(saved, there, {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
+    node = plan_restore(saved, there, {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
     assert (node.findings, node.ring.addresses) == ((), {HERE: ("10.0.0.2",), "n2": ("10.0.0.1",)})
     new = tmp_path / "new"
     directories(new).state.mkdir(parents=True)
-    keep_engine(directories(new).state, "heartbeat")
+    record_engine(directories(new).state, "heartbeat")
     restoring.restore(node.files, saved.origin, directories(new), print, new, node.config.engine)
-    JoinFiles(directories(new)).keep()
-    assert kept_engine(directories(new).state) == "corosync"
+    JoinFiles(directories(new)).commit()
+    assert recorded_engine(directories(new).state) == "corosync"
     back = {name: data for name, data in files_of(new).items() if not name.endswith(("cib.xml", "engine"))}
     assert back.pop("etc/corosync/corosync.conf") == content(node.files, "etc/corosync/corosync.conf")
     assert back == ON_THE_MACHINE | of_ring
@@ -415,12 +418,12 @@ def test_what_came_over_from_keepalived_comes_back_with_its_scripts(old: Path) -
         virtual_server 192.0.2.10 80 { real_server 10.0.0.1 80 { MISC_CHECK { misc_path /opt/asks } } }"""
     copy = WorkingCopy.from_bytes(CIB)
     proposal = propose([Source("k", text.encode())], copy)
-    placing.place(copy, proposal)
+    placing.apply_proposal(copy, proposal)
     needed = {file.path[1:]: file.text for file in proposal.files}
     needed |= dict.fromkeys(("opt/alive.sh", "opt/asks", "usr/local/bin/tell"), "#!")
     for name, data in (needed | dict.fromkeys(("etc/keepalived/keepalived.conf", "var/log/alive"), "-")).items():
         (old / name).parent.mkdir(parents=True, exist_ok=True)
         (old / name).write_text(data)
-    saved = replace(taking.take(copy.document, directories(old), old), origin=SMALL.origin)
-    back = {file.name for file in fitted(saved, machine(), {}, "file").files if file.place == "machine"}
+    saved = replace(taking.create_backup(copy.document, directories(old), old), origin=SMALL.origin)
+    back = {file.name for file in plan_restore(saved, machine(), {}, "file").files if file.place == "machine"}
     assert back - ON_THE_MACHINE.keys() == needed.keys() >= {"etc/sudoers.d/notify-web_1"}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from console.drafts.texts import take_lines
+from console.drafts.texts import replace_from_text
 from crmsh.tools import crm_resource, crm_verify
 from host.health.examining import examine
 from manage.backend import FileBackend
@@ -118,7 +118,7 @@ def test_so_do_the_forms_and_texts_of_a_draft(cib: Path) -> None:
     configure(cib, "group g a b", "location l g -inf: n1")
     by_form, by_text = (WorkingCopy.from_bytes(cib.read_bytes()) for _ in range(2))
     by_form.put(parse_line("clone cl g"))
-    take_lines(by_text, "group g a b\nclone cl g", by_text.find_all("g"))
+    replace_from_text(by_text, "group g a b\nclone cl g", by_text.find_all("g"))
     assert by_form.notices == by_text.notices == ["location l now is about cl, not g"]
 
 

@@ -124,7 +124,7 @@ def test_what_is_asked_is_answered_or_refused(line, code, said, monkeypatch, cap
 @pytest.mark.parametrize(("votes", "expected", "waits"), [(1, 2, 1), (2, 3, 1), (1, 3, 0)])
 def test_nodes_are_waited_for_where_the_votes_would_do(votes, expected, waits, monkeypatch, capsys) -> None:
     told(monkeypatch, replace(STATUS, quorum=replace(NO_QUORUM, votes=votes, expected=expected, why="n3 is absent")))
-    monkeypatch.setattr(corosync_cmapctl, "LOOK_S", 0)
+    monkeypatch.setattr(corosync_cmapctl, "POLL_S", 0)
     assert corosync_cmapctl.main(["-q", "-g", "runtime.votequorum.wait_for_all_status"]) == 0
     assert capsys.readouterr().out == f"{waits}\n"
     assert corosync_cmapctl.main(["-s", "quorum.cancel_wait_for_all", "u8", "1"]) == waits
@@ -133,7 +133,7 @@ def test_nodes_are_waited_for_where_the_votes_would_do(votes, expected, waits, m
 def test_changes_are_followed(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     alone = replace(STATUS, view=View(8, "n1", (Member("n1", 1),)))
     told(monkeypatch, STATUS)
-    monkeypatch.setattr(corosync_terms, "LOOK_S", 0)
+    monkeypatch.setattr(corosync_terms, "POLL_S", 0)
     answers = iter((STATUS, STATUS, alone, None) * 2)
     monkeypatch.setattr(corosync_terms, "ask_heartbeat", lambda _refused: next(answers))
     assert corosync_cmapctl.main(["-T", "runtime.members."]) == 1

@@ -131,8 +131,8 @@ def test_roots_copies_are_where_pacemakers_clients_look_and_earlier_ones_stay(
     new, old = tmp_path / "new/cib", tmp_path / "old"
     old.mkdir()
     (old / "shadow.mine").touch()
-    monkeypatch.setattr(shadow_copies, "PACEMAKERS", new)
-    monkeypatch.setattr(shadow_copies, "_earlier", lambda: old)
+    monkeypatch.setattr(shadow_copies, "PACEMAKER_SHADOW_DIRECTORY", new)
+    monkeypatch.setattr(shadow_copies, "_legacy_directory", lambda: old)
     monkeypatch.setattr(shadow_copies, "shadow_directory", lambda: new)
     shadow_copies.make_shadow_directory()
     (new / "shadow.other").touch()

@@ -14,7 +14,7 @@ from crmd.client import Client
 from crmd.messages import ClusterState, FenceRecord
 from crmsh.tools import crm_mon
 from manage.backend import FileBackend
-from manage.status.current_work import sentences
+from manage.status.current_work import describe_pending
 from manage.status.reader import read_status
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
@@ -109,4 +109,4 @@ def test_every_form_has_it(cib: Path) -> None:
 )
 def test_each_operation_has_its_words(task: str, interval: int, more: str, said: str) -> None:
     status = read_status(under_way(task, 1767600000, interval, more).encode(), 1767600005)
-    assert sentences(status, 1767600005) == [f"alpha: {said} (5 s, at most 20 s)"]
+    assert describe_pending(status, 1767600005) == [f"alpha: {said} (5 s, at most 20 s)"]

@@ -49,9 +49,9 @@ def test_an_accepted_loss_is_shown_but_does_not_fail_the_command(cib):
 def test_a_drill_without_evidence_needs_the_printed_force_option(cib, monkeypatch):
     doubtful, begun = replace(plan(), readiness=replace(plan().readiness, unverified=("no evidence",))), []
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(cib.parent))
-    monkeypatch.setattr(cluster_real_drill, "refuse_file", lambda _: None)
+    monkeypatch.setattr(cluster_real_drill, "require_live_cib", lambda _: None)
     monkeypatch.setattr(cluster_real_drill.conduct, "prepare", lambda *_: doubtful)
-    monkeypatch.setattr(cluster_real_drill, "_carry_out", lambda _, agreed, **__: begun.append(agreed))
+    monkeypatch.setattr(cluster_real_drill, "_run_drill", lambda _, agreed, **__: begun.append(agreed))
     refusal = run(cib, "cluster drill --move n1 -y").err
     assert ("loses data" in refusal, begun) == (True, [])
     run(cib, re.findall(r"run 'crm (.*)'", refusal)[0])

@@ -16,7 +16,7 @@ import pytest
 
 from crmsh.shell import crm
 from crmsh.shell.programs import edit_file
-from crmsh.shell.tidy_end import tidy_end
+from crmsh.shell.tidy_end import exit_on_signal
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -138,7 +138,7 @@ def test_an_end_that_comes_while_the_editor_is_started_ends_it_too(home: Path, m
             os.kill(os.getpid(), signal.SIGTERM)  # before anybody has the object
 
     monkeypatch.setattr("crmsh.shell.programs.subprocess.Popen", Interrupted)
-    with pytest.raises(SystemExit) as ended, tidy_end():
+    with pytest.raises(SystemExit) as ended, exit_on_signal():
         edit_file("60", "sleep")
     signal.alarm(0)
     assert ended.value.code == 128 + signal.SIGTERM

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from manage.ground.durations import in_words
+from manage.ground.durations import human_duration
 from manage.status.failures import failure_lines
 from manage.status.reader import read_status
 from tests.unit.crmsh.samples import TWO_NODES
@@ -61,7 +61,13 @@ def test_failures_are_told_with_what_they_lead_to(meta: dict[str, str], after_s:
 
 
 def test_a_time_is_told_in_its_two_greatest_units() -> None:
-    assert [in_words(seconds) for seconds in (0, 0.42, 59, 3600, 100_000)] == ["0 s", "0.4 s", "59 s", "1 h", "1 d 3 h"]
+    assert [human_duration(seconds) for seconds in (0, 0.42, 59, 3600, 100_000)] == [
+        "0 s",
+        "0.4 s",
+        "59 s",
+        "1 h",
+        "1 d 3 h",
+    ]
 
 
 def test_failures_of_one_resource_only(cib: Path) -> None:

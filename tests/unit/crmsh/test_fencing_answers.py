@@ -8,7 +8,7 @@ from crmd.recorded.fencing_link import devices_of
 from crmsh.tools import stonith_admin
 from heartbeat.file_changes import FilesTaken, NodeNow, WatchdogNow
 from manage.actions.asking_devices import last_test
-from manage.configuration.fencing_check import fencing_ways
+from manage.configuration.fencing_check import fencing_device_sets
 from tests.unit.crmsh.staged import backend_of, cluster_with, crm
 
 ENABLED = "property stonith-enabled=true"
@@ -47,7 +47,10 @@ def test_a_device_is_listed_exactly_if_it_can_fence(admin, lines, target, can_fe
     code, listed = admin(cluster, f"--list {target}")
     assert (code, listed.splitlines()[0]) == (0, "fence" if can_fence else "No fence devices found")
     if target != "ghost":
-        assert bool(fencing_ways(devices_of(cluster.controller("n1").document, concurrent=True), target)) == can_fence
+        assert (
+            bool(fencing_device_sets(devices_of(cluster.controller("n1").document, concurrent=True), target))
+            == can_fence
+        )
     assert (admin(cluster, f"--reboot {target}")[0] == 0) == can_fence
 
 

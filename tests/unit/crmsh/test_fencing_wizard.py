@@ -12,7 +12,7 @@ from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from manage.actions.fencing_choice import choices
+from manage.actions.fencing_choice import suggest_agents
 from manage.agents import agent_process, metadata
 from manage.backend import FileBackend
 from manage.configuration.verify import verify_cib
@@ -76,17 +76,17 @@ def test_what_the_firmware_and_the_kernel_tell_leads_to_an_agent(tmp_path: Path)
     disks.mkdir(parents=True)
     for name in ("ip-192.0.2.1:3260-iscsi-iqn.x-lun-0", "ip-192.0.2.1:3260-iscsi-iqn.x-lun-0-part1", "pci-0-ata-1"):
         (disks / name).touch()
-    assert [(choice.agent, dict(choice.values)) for choice in choices(board)] == [
+    assert [(choice.agent, dict(choice.values)) for choice in suggest_agents(board)] == [
         ("fence_idrac", {}),
         ("fence_sbd", {"devices": "/dev/disk/by-path/ip-192.0.2.1:3260-iscsi-iqn.x-lun-0"}),
     ]
     azure = machine(tmp_path / "b", sys_vendor="Microsoft", chassis_asset_tag="7783-7084-3265-9085-8269-3286-77")
-    assert [(choice.agent, choice.wizard) for choice in choices(azure)] == [("fence_azure_arm", "azure-fencing")]
-    assert [choice.agent for choice in choices(machine(tmp_path / "c", sys_vendor="QEMU"))] == [
+    assert [(choice.agent, choice.wizard) for choice in suggest_agents(azure)] == [("fence_azure_arm", "azure-fencing")]
+    assert [choice.agent for choice in suggest_agents(machine(tmp_path / "c", sys_vendor="QEMU"))] == [
         "fence_virsh",
         "fence_pve",
     ]
-    assert choices(tmp_path / "nothing") == []
+    assert suggest_agents(tmp_path / "nothing") == []
 
 
 def names(path: Path) -> tuple[str, str]:

@@ -65,7 +65,7 @@ MAINS = {
 def hello(call: ToolCall) -> int:
     if call.as_xml:
         call.root.add("greeting", to=call.given.get("word", "all"))
-    call.say("hello\n")
+    call.print_text("hello\n")
     return 0
 
 

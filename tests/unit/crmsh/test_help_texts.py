@@ -13,7 +13,7 @@ from crmsh.caller.wrapping import fitted
 from crmsh.help.program_usage import PROGRAMS, program_help
 from crmsh.help.texts import DIRECTORY, TOPICS, command_details, line_page, message_entries, topic_page
 from crmsh.levels.command_lookup import find
-from crmsh.levels.framework import ANSWERS
+from crmsh.levels.framework import CHANGE_OPTIONS
 from crmsh.levels.help import command_description, command_help, levels_below, named_page, object_help
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
@@ -100,7 +100,7 @@ def check_crm_call(words):
     if found.keyword:
         parse_line(" ".join(map(quote, words[found.place :])))
     elif found.command:
-        count = len([word for word in words[found.place + 1 :] if word not in ANSWERS])
+        count = len([word for word in words[found.place + 1 :] if word not in CHANGE_OPTIONS])
         assert count >= found.command.minimum, words
         assert found.command.maximum is None or count <= found.command.maximum, words
     return found.command

@@ -11,7 +11,7 @@ from crmd.messages import Done
 from crmsh.tools import crm_node, crm_resource
 from ipc import exit_codes
 from manage.actions.editing import ActionError
-from manage.actions.leftovers import check_resource, clean_up, cleaned_with
+from manage.actions.leftovers import check_resource, clean_up, cleanup_scope
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.health import findings
 from manage.status.model import FencingView
@@ -47,7 +47,7 @@ NESTED = """<cib><configuration><resources><clone id="c"><group id="g"><primitiv
 def test_a_member_is_cleaned_up_with_its_group_or_clone_but_not_with_its_bundle() -> None:
     copy = WorkingCopy.from_bytes(NESTED.encode())
     whole = {"m": "c", "m:1": "c", "g": "c", "c": "c", "inside": "inside", "alone": "alone", "gone:2": "gone:2"}
-    assert {name: cleaned_with(copy, name) for name in whole} == whole
+    assert {name: cleanup_scope(copy, name) for name in whole} == whole
 
 
 def test_who_may_clean_up_only_a_member_gets_that() -> None:

@@ -15,7 +15,7 @@ from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from manage.backend import FileBackend
-from manage.configuration.removed_while_running import let_go
+from manage.configuration.removed_while_running import removed_running_primitives
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
 
@@ -113,8 +113,8 @@ def test_a_person_is_asked_once(cib: Path, answer: str, committed: bool) -> None
 
 def test_stopped_resources_and_those_that_stay_are_not_named(cib: Path) -> None:
     before = parse_xml(TWO_NODES.encode())
-    assert let_go(before, before) == []
-    assert "db" not in let_go(before, parse_xml(b"<configuration/>"))
+    assert removed_running_primitives(before, before) == []
+    assert "db" not in removed_running_primitives(before, parse_xml(b"<configuration/>"))
 
 
 @pytest.mark.parametrize(

@@ -42,8 +42,8 @@ def test_a_terminal_that_does_not_know_its_size_shows_a_usual_one(rows: int, col
 def test_a_terminal_that_got_another_size_is_drawn_anew() -> None:
     """In a process of its own: where other threads take signals, too, it may go to them and be lost."""
     program = (
-        "import os, signal, threading\nfrom crmsh.tools.live_view import _new_sizes\ntold = threading.Event()\n"
-        "with _new_sizes(told.set):\n    os.kill(os.getpid(), signal.SIGWINCH)\n    told.wait()\nos._exit(7)\n"
+        "import os, signal, threading\nfrom crmsh.tools.live_view import _on_resize\ntold = threading.Event()\n"
+        "with _on_resize(told.set):\n    os.kill(os.getpid(), signal.SIGWINCH)\n    told.wait()\nos._exit(7)\n"
     )
     command, environment = module_command("crmsh")
     done = subprocess.run([*command[:-2], "-c", program], env={**os.environ, **environment}, check=False)

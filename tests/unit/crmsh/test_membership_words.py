@@ -6,7 +6,7 @@ import pytest
 
 from cib.requests import Request
 from cib.tree.xml import parse_xml
-from crmsh.tools.membership_words import is_about_words, put_words, search
+from crmsh.tools.membership_words import convert_timestamps, needs_conversion, search
 
 CIB = b"""<cib><configuration/><status>
 <node_state id="1" uname="alpha" in_ccm="1700000000" crmd="1700000001" join="member"/>
@@ -17,7 +17,7 @@ CIB = b"""<cib><configuration/><status>
 
 def test_times_become_the_words_but_for_a_node_that_is_waited_for() -> None:
     cib = parse_xml(CIB)
-    put_words(cib)
+    convert_timestamps(cib)
     assert [(state.get("in_ccm"), state.get("crmd")) for state in cib.iter("node_state")] == [
         ("true", "online"), ("false", "offline"), ("1700000002", "offline"), ("true", None),
     ]  # fmt: skip
@@ -26,6 +26,6 @@ def test_times_become_the_words_but_for_a_node_that_is_waited_for() -> None:
 @pytest.mark.parametrize(("path", "found"), [("[@crmd='online']", b"alpha"), ("[@in_ccm='false']", b"beta")])
 def test_an_xpath_finds_the_words(path: str, found: bytes) -> None:
     asked = Request("query", xpath=f"//node_state{path}")
-    assert is_about_words(asked)
+    assert needs_conversion(asked)
     assert found in search(CIB, asked)
-    assert not is_about_words(Request("query", xpath="//primitive[@id='crmd']"))
+    assert not needs_conversion(Request("query", xpath="//primitive[@id='crmd']"))

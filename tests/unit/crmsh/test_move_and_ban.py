@@ -16,7 +16,7 @@ from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.tools import crm_resource
 from manage.actions.editing import ActionError, edit
-from manage.actions.move_and_ban import Constrained, check_move, keep_from, move, settle
+from manage.actions.move_and_ban import Constrained, ban_from_node, check_move, finish_move, move
 from manage.actions.move_constraints import ban, lifetime_end
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
@@ -54,12 +54,12 @@ def test_a_lifetime_is_a_duration_or_a_date(lifetime: str, end: str) -> None:
 
 def test_what_runs_nowhere_can_not_be_moved_away(cluster: Cluster) -> None:
     with pytest.raises(ActionError, match="'db' runs nowhere: name the node to ban it from"):
-        edit(cluster, lambda copy: keep_from(copy, "db"))
+        edit(cluster, lambda copy: ban_from_node(copy, "db"))
 
 
 def test_a_constraint_that_changes_nothing_any_more_is_taken_back(cluster: Cluster) -> None:
     edit(cluster, lambda copy: move(copy, "db", "beta"))
-    settled = settle(cluster, "db", lambda told: None)
+    settled = finish_move(cluster, "db", lambda told: None)
     assert not settled.is_held
     assert b"cli-prefer-db" not in cluster.read()
 
@@ -105,7 +105,7 @@ def test_a_ban_that_has_to_stay_becomes_a_preference_which_lets_it_run_elsewhere
     path.write_text(TWO_NODES.replace("</lrm_resources>", runs).replace(off, f'{on} expected="member"'))
     cluster = Cluster(path)
     edit(cluster, lambda copy: ban(copy, "db", "beta"))
-    settled = settle(cluster, "db", lambda told: None)
+    settled = finish_move(cluster, "db", lambda told: None)
     assert (settled.nodes, settled.is_preferred) == (("alpha",), True)
     assert b"cli-ban-db" not in cluster.read()
     assert b'id="cli-prefer-db" rsc="db" role="Started" node="alpha"' in cluster.read()

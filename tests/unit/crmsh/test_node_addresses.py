@@ -9,10 +9,10 @@ from crmsh.levels.configure_commit import commit
 from crmsh.levels.configure_import import import_files
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.messages import LinkStatus
-from manage.actions.other_nodes import NoWay
+from manage.actions.other_nodes import ClusterTransportUnavailable
 from manage.backend import FileBackend
 from manage.configuration import node_addresses
-from manage.importing.placing import place
+from manage.importing.placing import apply_proposal
 from manage.importing.proposal import Proposal
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
@@ -31,7 +31,7 @@ class MockCluster(FileBackend):
 
 def run_on_member(node, _command, _timeout, _input, output):
     if node == "n3":
-        raise NoWay
+        raise ClusterTransportUnavailable
     output.write(b'{"fd00::2": "static"}' if node == "n2" else b"")
 
 
@@ -40,14 +40,14 @@ def session(tmp_path, monkeypatch):
     monkeypatch.setattr(node_addresses, "through_cluster", run_on_member)
     monkeypatch.setattr(node_addresses, "permanent_addresses", lambda: {"192.0.2.1": "static"})
     monkeypatch.setattr(node_addresses, "link_addresses", lambda: {"192.0.2.4"})
-    monkeypatch.setattr("crmsh.levels.configure_import.unmet", lambda _: [])
+    monkeypatch.setattr("crmsh.levels.configure_import.unmet_requirements", lambda _: [])
     (tmp_path / "cib.xml").write_text(CIB)
     backend = MockCluster(str(tmp_path / "cib.xml"))
     return ShellSession(backend, display="plain", out_stream=io.StringIO(), err_stream=io.StringIO())
 
 
 def configure(session, text, *options):
-    place(session.copy, Proposal((text,), (), (), ()))
+    apply_proposal(session.copy, Proposal((text,), (), (), ()))
     commit(session, list(options))
 
 

@@ -165,12 +165,12 @@ def test_the_preferred_pager_shows_what_is_longer_than_the_screen(
     pager.chmod(0o755)
     screen = Screen()
     session = ShellSession(FileBackend(str(cib)), display="plain", out_stream=screen, path=[LEVEL])
-    session.prefer("pager", str(pager))
+    session.set_preference("pager", str(pager))
     session.out("short\n" * 20)
     assert screen.getvalue() == "short\n" * 20
     session.out("long\n" * 30)
     assert (tmp_path / "paged").read_text() == "long\n" * 30
-    session.prefer("pager", "/nowhere/less")
+    session.set_preference("pager", "/nowhere/less")
     session.out("long\n" * 30)
     assert screen.getvalue().count("long") == 30
 
@@ -196,12 +196,12 @@ def test_agents_are_asked_when_and_as_strictly_as_preferred(cib: Path, tmp_path:
     line = "primitive own ocf:pacekeeper:IPaddr2"
     assert "the agent needs the parameter 'ip'" in said(lambda: enter_line(session, line))
     assert "'vip'" not in err.getvalue()
-    session.prefer("check-frequency", "on-verify")
+    session.set_preference("check-frequency", "on-verify")
     assert said(lambda: enter_line(session, line.replace("own", "other"))) == ""
     assert "ERROR: primitive 'other'" in said(lambda: report_problems(session))
-    session.prefer("check-mode", "relaxed")
+    session.set_preference("check-mode", "relaxed")
     assert "WARNING: primitive 'other'" in said(lambda: report_problems(session))
-    session.prefer("check-frequency", "never")
+    session.set_preference("check-frequency", "never")
     assert "other" not in said(lambda: report_problems(session))
 
 

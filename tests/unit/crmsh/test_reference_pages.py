@@ -12,7 +12,7 @@ from crmsh.help.program_usage import program_help
 from crmsh.shell.manual import write_pages
 from docs import make_reference
 from heartbeat.config.reference import DIRECTIVES
-from host.commands import COMMANDS, ON_THIS_MACHINE
+from host.commands import COMMANDS, HOST_COMMANDS
 from ipc import exit_codes
 
 ROOT = Path(__file__).parents[3]
@@ -70,7 +70,7 @@ def pacekeeper(*arguments):
 def test_pacekeeper_lists_its_commands_and_prints_its_version():
     done = pacekeeper("--help")
     assert (done.returncode, done.stderr) == (0, "")
-    assert {*COMMANDS, *ON_THIS_MACHINE} <= set(re.findall(r"  (\S+)", done.stdout))
+    assert {*COMMANDS, *HOST_COMMANDS} <= set(re.findall(r"  (\S+)", done.stdout))
     assert pacekeeper("--version").stdout.startswith("Pacekeeper ")
     wrong = pacekeeper("nonsense")
     assert (wrong.returncode, "pacekeeper --help" in wrong.stderr) == (exit_codes.USAGE, True)

@@ -17,11 +17,11 @@ from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_d
 from crmsh.shell.report_arguments import read_request
 from ipc.note import Note
 from manage.ground.failure import Failure
-from manage.history.decision import ReplayedDecision
-from manage.history.kept_inputs import kept_input
+from manage.history.decision import SchedulerReplay
+from manage.history.kept_inputs import saved_input
 from manage.history.log_entry import LogEntry
 from manage.history.source import unpack
-from manage.report.findings import Findings
+from manage.report.findings import LogAnalysis
 from manage.report.masking import Masking
 from pengine.local_zone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
@@ -62,7 +62,7 @@ def test_a_report_holds_what_happened_and_no_secret(cib: Path, tmp_path: Path) -
         "cib.xml", "configuration.txt", "crm_mon.txt", "ha-log.txt", "ha.cf", "pengine", "system.txt", "timezone.txt",
         "versions.txt", "incidents.json",
     }  # fmt: skip
-    kept = [kept_input(path, HERE).read() for path in sorted((part / "pengine").iterdir())]
+    kept = [saved_input(path, HERE).read() for path in sorted((part / "pengine").iterdir())]
     assert len(kept) == 2
     assert not any(SECRET.encode() in data for data in kept)
     assert not any(SECRET in path.read_text() for path in part.iterdir() if path.is_file())
@@ -161,7 +161,7 @@ def view(at: float, node: str, members: str) -> LogEntry:
 
 
 def test_a_split_is_told_with_both_sides_and_how_long_it_lasted() -> None:
-    findings = Findings(local_zone("UTC"))
+    findings = LogAnalysis(local_zone("UTC"))
     everybody = "n1,n2,n3"
     findings.read(
         [*(view(0, name, everybody) for name in ("n1", "n2", "n3")), view(10, "n1", "n1,n2"), view(10, "n2", "n1,n2"),
@@ -171,7 +171,7 @@ def test_a_split_is_told_with_both_sides_and_how_long_it_lasted() -> None:
 
 
 def test_a_node_that_only_died_is_no_split() -> None:
-    findings = Findings(local_zone("UTC"))
+    findings = LogAnalysis(local_zone("UTC"))
     findings.read([view(0, "n1", "n1,n2"), view(0, "n2", "n1,n2"), view(10, "n1", "n1")])
     assert findings.lines() == ["The logs tell of no failures, no fencing, no lost nodes and no errors."]
 
@@ -225,7 +225,7 @@ def test_a_masked_input_is_decided_about_as_it_was(tmp_path: Path) -> None:
         path = tmp_path / "pe-input-0"
         path.write_bytes(Masking().document(document))
         assert SECRET.encode() not in path.read_bytes()
-        return ReplayedDecision(kept_input(path, "n1")).words()
+        return SchedulerReplay(saved_input(path, "n1")).planned_actions()
 
     assert plans(size=1) == []
     assert plans(size=2) == ["restart db on n1"]

@@ -346,8 +346,8 @@ def test_a_tool_asks_the_node_that_the_environment_names(
 
 def test_a_command_that_ends_at_once_has_written_everything_and_tells_what_it_could_not() -> None:
     code = (
-        f"import sys; sys.path.insert(0, {str(ROOT)!r}); from crmsh.caller.frame import leave;"
-        "sys.stdout.write('x' * 1_000); sys.stderr.write('told'); leave(7)"
+        f"import sys; sys.path.insert(0, {str(ROOT)!r}); from crmsh.caller.frame import exit_quickly;"
+        "sys.stdout.write('x' * 1_000); sys.stderr.write('told'); exit_quickly(7)"
     )
     done = subprocess.run([sys.executable, "-I", "-c", code], capture_output=True, check=False, timeout=120)
     assert (done.returncode, len(done.stdout), done.stderr) == (7, 1_000, b"told")

@@ -116,7 +116,9 @@ def test_an_earlier_version_becomes_the_working_copy(
 
 def test_waiting_can_be_asked_for_behind_a_single_command(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     waited: list[bool] = []
-    monkeypatch.setattr("crmsh.levels.waiting.followed", lambda session, acts: nullcontext(waited.append(session.wait)))
+    monkeypatch.setattr(
+        "crmsh.levels.waiting.reporting_outcome", lambda session, acts: nullcontext(waited.append(session.wait))
+    )
     assert not run(cib, "resource stop db -w", "resource start db --wait -y", "resource stop db").failed
     assert waited == [True, True, False]
 

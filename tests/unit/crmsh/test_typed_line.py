@@ -12,8 +12,8 @@ import pytest
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from crmsh.shell.interactive import AgentsAsked, DiscreetHistory
-from crmsh.shell.typed_line import LINES_MAX, remark, spans
+from crmsh.shell.interactive import BackgroundMetadataCache, SecretFilteringHistory
+from crmsh.shell.typed_line import LINES_MAX, hint_for, spans
 from manage.agents.metadata import AgentMetadata
 from manage.backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
@@ -40,7 +40,7 @@ def session(tmp_path: Path) -> ShellSession:
     ],
 )
 def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str, text: str) -> None:
-    said = remark(session, line)
+    said = hint_for(session, line)
     assert said.is_mistake
     assert line[said.start :].startswith(word)
     assert text in said.text
@@ -69,7 +69,7 @@ def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str
     ],
 )
 def test_where_nothing_is_wrong_the_word_under_way_is_explained(session: ShellSession, line: str, text: str) -> None:
-    said = remark(session, line)
+    said = hint_for(session, line)
     assert not said.is_mistake
     assert text in said.text
     assert bool(text) == bool(said.text)
@@ -97,7 +97,7 @@ def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.M
 
     monkeypatch.setattr("crmsh.shell.interactive.read_metadata", slow)
     ready: list[bool] = []
-    ask = AgentsAsked(lambda: ready.append(True))
+    ask = BackgroundMetadataCache(lambda: ready.append(True))
     assert ask("ocf", "test", "Slow") is None
     may_answer.set()
     end = time.monotonic() + 60
@@ -111,18 +111,18 @@ def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.M
 def test_what_was_read_is_read_again_unless_something_was_done_to_it(session: ShellSession, tmp_path: Path) -> None:
     assert "new" not in session.copy.names()
     (tmp_path / "cib.xml").write_text(TWO_NODES.replace('id="db"', 'id="new"'))
-    session.renew(age_s=60)
+    session.expire_copy(age_s=60)
     assert "new" not in session.copy.names()
-    session.renew()
+    session.expire_copy()
     assert "new" in session.copy.names()
     run_line(session, "configure")
     run_line(session, "primitive x Dummy")
-    session.renew()
+    session.expire_copy()
     assert "x" in session.copy.names()
 
 
 def test_lines_with_secrets_are_not_kept_for_later_sessions(tmp_path: Path) -> None:
-    history = DiscreetHistory(str(tmp_path / "history"))
+    history = SecretFilteringHistory(str(tmp_path / "history"))
     lines = [
         "primitive f stonith:fence_x password=geheim",
         "resource secret f set login geheim",

@@ -19,7 +19,7 @@ import pytest
 
 from crmsh import warm
 from crmsh.tools import cibadmin
-from host.commands import CARRIED_OUT, DAEMONS
+from host.commands import DAEMONS, WARM_TOOLS
 from tests.unit.crmsh.samples import TWO_NODES
 
 ROOT = Path(warm.__file__).parent.parent.parent
@@ -86,7 +86,7 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     for part in ("bin", "run"):
         (place / part).mkdir()
     subprocess.run(["cc", "-DPATIENCE_S=60", "-o", place / "launcher", ROOT / "crmsh/warm/launcher.c"], check=True)
-    for name in CARRIED_OUT:
+    for name in WARM_TOOLS:
         shutil.copy(place / "launcher", place / "bin" / name)
     (place / "bin/pacekeeper").write_text(ALONE)
     command = [sys.executable, "-P", "-s", "-m", "crmsh.warm"]
@@ -116,7 +116,7 @@ def carried_out(place: Path, program: list[str], call: Call, directory: Path) ->
     return done.returncode, TIME.sub("now", done.stdout), done.stderr, document
 
 
-@pytest.mark.parametrize("name", CARRIED_OUT)
+@pytest.mark.parametrize("name", WARM_TOOLS)
 def test_two_calls_answer_as_the_tool_alone(place: Path, tmp_path: Path, name: str) -> None:
     for number, call in enumerate(CALLS[name]):
         by_itself = [sys.executable, "-I", f"{place}/bin/pacekeeper", name]

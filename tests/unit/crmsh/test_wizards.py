@@ -24,10 +24,10 @@ from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
 from manage.wizards import finding
-from manage.wizards.definition import load, names, slots
+from manage.wizards.definition import all_parameters, load, names
 from manage.wizards.describing import page_text, preparations
 from manage.wizards.filling import WizardError, fill
-from manage.wizards.placing import place
+from manage.wizards.placing import apply_wizard
 from manage.wizards.values import KINDS, is_valid
 from stonith.topology import levels_for
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
@@ -49,26 +49,26 @@ def test_what_a_wizard_makes_of_its_examples_passes_all_checks(name: str, everyt
     wizard = load(name)
     given = {
         slot.name: slot.parameter.example
-        for slot in slots(wizard)
+        for slot in all_parameters(wizard)
         if everything or (slot.required and (slot.part is None or slot.part.required))
     }
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     copy.enter("property stonith-enabled=false")
     for there in (each.example for each in wizard.parameters if each.kind == "service"):
         copy.enter(f"primitive {there} ocf:pacekeeper:Dummy")
-    place(copy, fill(wizard, given))
+    apply_wizard(copy, fill(wizard, given))
     agents = [
         each for each in check_agents(copy, None, whole=True) if each.code not in ("agent.missing", "agent.enabled")
     ]
     reports = [*verify_cib(to_line(copy.cib).encode()), *agents]
     assert [report.sentence() for report in reports] == []
     with pytest.raises(WizardError, match="is in use by"):
-        place(copy, fill(wizard, given))
+        apply_wizard(copy, fill(wizard, given))
 
 
 @pytest.mark.parametrize("name", names())
 def test_every_parameter_tells_a_good_example_or_default(name: str) -> None:
-    for slot in slots(load(name)):
+    for slot in all_parameters(load(name)):
         parameter = slot.parameter
         assert parameter.kind in KINDS
         assert parameter.example or parameter.default, slot.name
@@ -78,7 +78,7 @@ def test_every_parameter_tells_a_good_example_or_default(name: str) -> None:
 
 @pytest.mark.parametrize("name", names())
 def test_includes_are_one_level_deep(name: str) -> None:
-    """What `slots` and `fill` count on."""
+    """What `all_parameters` and `fill` count on."""
     assert not any(load(include.wizard).includes for include in load(name).includes)
 
 
@@ -113,7 +113,7 @@ def test_a_kind_takes_good_values_and_no_others(kind: str, good: str, bad: str) 
 def test_a_value_stays_one_value_whatever_is_in_it() -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     device = 'UUID="a b" op monitor \\ {{ id }}'
-    place(copy, fill(load("filesystem"), {"id": "fs", "device": device, "directory": "/d", "fstype": "ext4"}))
+    apply_wizard(copy, fill(load("filesystem"), {"id": "fs", "device": device, "directory": "/d", "fstype": "ext4"}))
     element = copy.find("fs")
     assert element is not None
     assert {pair.get("name"): pair.get("value") for pair in element.iter("nvpair")} == {
@@ -131,7 +131,7 @@ def test_the_web_service_is_what_the_example_says_in_haresources() -> None:
     given = {"node": nodes[0], "virtual-ip:ip": "172.16.20.100", "filesystem:device": "/dev/sdb1"}
     more = {"virtual-ip:cidr_netmask": "16", "virtual-ip:nic": "eth0"}
     copy = WorkingCopy.from_bytes(EMPTY.encode())
-    place(copy, fill(load("web-ha"), given | more))
+    apply_wizard(copy, fill(load("web-ha"), given | more))
     made = [element for element in copy.objects() if element.tag == "primitive"]
     assert [element.get("type") for element in made] == [member.type for member in imported]
     for element, member in zip(made, imported, strict=True):
@@ -245,7 +245,7 @@ def test_no_page_has_what_only_debian_has_on_another_distribution(system: str, b
     be_of(system)
     debians = r"apt-get|pg_conftool|/postgresql/\d|sites-available|kdump-tools|apache2\.conf|googleapi|fence-agents\s"
     for name in names():
-        given = {slot.name: slot.parameter.example for slot in slots(load(name)) if slot.name == "status10url"}
+        given = {slot.name: slot.parameter.example for slot in all_parameters(load(name)) if slot.name == "status10url"}
         assert not re.findall(debians, page_text(load(name), given)), name
         script = "\n".join(commands for _, commands in preparations(load(name), given))
         subprocess.run(["sh", "-n"], input=script, text=True, check=True)
@@ -328,12 +328,12 @@ def test_what_the_database_needs_is_found_on_the_machine(
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     monkeypatch.setattr(finding, "ROOT", tmp_path)
-    assert finding.with_found("postgresql", given) == given | found
+    assert finding.with_detected_values("postgresql", given) == given | found
 
 
 def test_the_interface_of_a_clouds_address_is_that_of_the_default_route(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(finding, "ROOT", tmp_path)
-    assert finding.with_found("aws-ip", {}) == {}
+    assert finding.with_detected_values("aws-ip", {}) == {}
     (tmp_path / "proc/net").mkdir(parents=True)
     (tmp_path / "proc/net/route").write_text(
         "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n"
@@ -341,8 +341,8 @@ def test_the_interface_of_a_clouds_address_is_that_of_the_default_route(tmp_path
         "ens5\t00000000\t0100000A\t0003\t0\t0\t200\t00000000\t0\t0\t0\n"
         "br0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n"
     )
-    assert finding.with_found("gcp-ip", {}) == {"interface": "ens5"}
-    assert finding.with_found("aws-ip", {"interface": "ens6"}) == {"interface": "ens6"}
+    assert finding.with_detected_values("gcp-ip", {}) == {"interface": "ens5"}
+    assert finding.with_detected_values("aws-ip", {"interface": "ens6"}) == {"interface": "ens6"}
 
 
 @pytest.mark.parametrize("name", ["aws-fencing", "gcp-fencing", "azure-fencing"])
@@ -392,7 +392,7 @@ DEVICES = (
 )
 def test_kdump_comes_before_all_that_fenced_a_node_so_far(before: str, n1: str, n2: str) -> None:
     copy = with_devices(*DEVICES, *([f"fencing_topology {before}"] if before else []))
-    place(copy, fill(load("kdump"), {}))
+    apply_wizard(copy, fill(load("kdump"), {}))
     levels = devices_of(copy.document, concurrent=True, watchdog_ms=0).levels
     assert [" ".join(",".join(each.devices) for each in levels_for(name, levels)) for name in ("n1", "n2")] == [n1, n2]
     assert verify_cib(to_line(copy.cib).encode()) == []
@@ -401,5 +401,5 @@ def test_kdump_comes_before_all_that_fenced_a_node_so_far(before: str, n1: str, 
 def test_kdump_is_refused_where_nothing_would_follow_it() -> None:
     copy = with_devices(DEVICES[2])
     with pytest.raises(WizardError, match="no device fences n1 where the first level fails"):
-        place(copy, fill(load("kdump"), {}))
+        apply_wizard(copy, fill(load("kdump"), {}))
     assert copy.find("kdump") is None

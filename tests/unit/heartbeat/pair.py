@@ -93,7 +93,7 @@ class Pair(Cluster):
     def _ask(self, host: Host, question: Ask) -> None:
         if self.arbiter is None or (host.name, ARBITER) in self.network.cuts:
             return
-        answer = self.arbiter.asked(question, self.now)
+        answer = self.arbiter.handle_request(question, self.now)
         self.votes = dict(self.arbiter.votes)
         if answer is not None and (ARBITER, host.name) not in self.network.cuts:
             self._plan(host, 2 + self.random.randint(*self.network.delay_ms), ArbiterSaid(answer))

@@ -4,16 +4,16 @@ from heartbeat.events import DurableState, Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Packet, Propose, Refuse, ViewId, Withdraw
 from heartbeat.views.agreement import Agreed, Agreement, RoundFailed
-from heartbeat.views.durable_promises import RESERVE, DurablePromises
+from heartbeat.views.durable_promises import RESERVE, DurableStateTracker
 from ipc.units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")
 NOW = Milliseconds(1000)
 
 
-def node(me: Member = A, voted: int = 0, synced: bool = True) -> tuple[Agreement, DurablePromises]:
-    promises = DurablePromises(DurableState(generation=0, voted=voted))
-    persist = promises.begin_life()
+def node(me: Member = A, voted: int = 0, synced: bool = True) -> tuple[Agreement, DurableStateTracker]:
+    promises = DurableStateTracker(DurableState(generation=0, voted=voted))
+    persist = promises.allocate_generation()
     if synced:
         promises.persisted(persist.token)
     return Agreement(me, promises, voted, resend_ms=50, round_ms=300), promises
@@ -91,7 +91,7 @@ def test_a_vote_leaves_the_node_only_when_it_is_on_disk() -> None:
     assert agreement.voted == 0
     assert agreement.vote_again() == []
     promises.persisted(1)
-    assert packets(agreement.promised(NOW)) == [Accept(A, ViewId(1, "b"))]
+    assert packets(agreement.on_persisted(NOW)) == [Accept(A, ViewId(1, "b"))]
     assert agreement.voted == 1
 
 
@@ -102,7 +102,7 @@ def test_a_number_beyond_the_reserve_is_written_first() -> None:
     assert persist.state.voted > RESERVE
     assert packets(effects) == []
     promises.persisted(persist.token)
-    assert packets(agreement.promised(NOW)) == [Accept(A, ViewId(RESERVE + 1, "b"))]
+    assert packets(agreement.on_persisted(NOW)) == [Accept(A, ViewId(RESERVE + 1, "b"))]
 
 
 def test_a_vote_that_never_reached_the_disk_uses_up_no_number() -> None:
@@ -110,7 +110,7 @@ def test_a_vote_that_never_reached_the_disk_uses_up_no_number() -> None:
     agreement.propose((A, B), (0, 0), NOW)
     agreement.forget_ballot()
     promises.persisted(1)
-    assert agreement.promised(NOW) == []
+    assert agreement.on_persisted(NOW) == []
     agreement.propose((A, B), (0, 0), NOW)
     assert agreement.voted == 1
 

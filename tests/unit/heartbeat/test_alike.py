@@ -8,12 +8,12 @@ import pytest
 
 from crmd.messages import NodeFiles
 from heartbeat.checks import check_all
-from heartbeat.config.alike import alike_values, differences, settings_of
+from heartbeat.config.alike import cluster_wide_values, differences, settings_of
 from heartbeat.config.comparison import compare_config
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import with_node, without_node
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
-from host.health.members_alike import compare, unclaimed
+from host.health.members_alike import compare, unused_addresses
 from ipc.directories import NodeDirectories
 
 NODES = ("n1", "n2", "n3")
@@ -56,7 +56,7 @@ def test_who_differs_is_named_and_no_restart_is_advised(line: str) -> None:
 
 def test_what_means_the_same_or_is_a_nodes_own_is_no_difference() -> None:
     own = config("deadtime 5000ms\nauto_failback legacy\nlogfile /var/log/x\nwatchdog /dev/watchdog\nbcast eth7")
-    assert list(differences({"n1": alike_values(config()), "n2": alike_values(own)})) == []
+    assert list(differences({"n1": cluster_wide_values(config()), "n2": cluster_wide_values(own)})) == []
 
 
 def test_a_change_of_all_files_is_told_until_each_node_has_it() -> None:
@@ -81,8 +81,8 @@ def test_an_address_that_no_node_has_is_told_only_when_all_are_there() -> None:
     (found,) = told(stale, member("n2"), member("n3"))
     assert found.startswith("ha.cf on n1 has a ucast line for 10.0.0.4, which is no node's address")
     now = {each.node: each.taken.now for each in (member("n1"), member("n2"))}
-    assert unclaimed(now) == {}
-    assert unclaimed(now, gone="n3") == {"n1": ["10.0.0.3"], "n2": ["10.0.0.3"]}
+    assert unused_addresses(now) == {}
+    assert unused_addresses(now, gone="n3") == {"n1": ["10.0.0.3"], "n2": ["10.0.0.3"]}
 
 
 def test_a_node_takes_its_ucast_lines_along() -> None:

@@ -34,7 +34,7 @@ class Bench:
         question = Ask(
             Member(name, 1), sequence or self.sequence, arbiter, ("a", "b"), view, together, wants, holds, down
         )
-        answer = self.arbiter.asked(question, self.now)
+        answer = self.arbiter.handle_request(question, self.now)
         return None if answer is None else answer.holder
 
 
@@ -75,9 +75,9 @@ def test_what_was_sent_to_an_arbiter_before_this_one_changes_nothing() -> None:
 def test_an_arbiter_that_was_restarted_does_not_say_that_it_misses_who_has_the_vote() -> None:
     bench = Bench({PAIR: CastingVote("a", 5)})
     question = Ask(Member("b", 1), 1, ME.generation, ("a", "b"), 5, 0, wants=True, holds=False, down=False)
-    answer = bench.arbiter.asked(question, Milliseconds(HEARD_MS - 1))
+    answer = bench.arbiter.handle_request(question, Milliseconds(HEARD_MS - 1))
     assert answer == ArbiterAnswer(ME, 1, "a", heard=True)
-    answer = bench.arbiter.asked(msgspec.structs.replace(question, sequence=2), Milliseconds(HEARD_MS))
+    answer = bench.arbiter.handle_request(msgspec.structs.replace(question, sequence=2), Milliseconds(HEARD_MS))
     assert answer == ArbiterAnswer(ME, 2, "a", heard=False)
 
 

@@ -11,7 +11,7 @@ from heartbeat.config.authkeys import AuthKeys, Key
 from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.network.pings import Pings
-from heartbeat.tiebreak.arbiter_daemon import Served, read_kept
+from heartbeat.tiebreak.arbiter_daemon import ArbiterServer, read_arbiter_state
 from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 
 KEY = Key(1, "sha256", b"a-secret")
@@ -28,7 +28,7 @@ class Node:
         self.arbiter = 0
         self.sequence = 0
 
-    def ask(self, served: Served, sender: Member = ME) -> ArbiterAnswer | None:
+    def ask(self, served: ArbiterServer, sender: Member = ME) -> ArbiterAnswer | None:
         self.sequence += 1
         question = Ask(sender, self.sequence, self.arbiter, ("a", "b"), 3, 3, wants=True, holds=True, down=False)
         said = served.answer(self.sealer.seal(msgspec.msgpack.encode(question)), "test")
@@ -41,18 +41,18 @@ class Node:
 
 def test_a_vote_is_on_the_disk_and_outlives_the_arbiter(tmp_path: Path) -> None:
     path, log, node = tmp_path / "arbiter.state", io.StringIO(), Node()
-    served = Served("third", path, KEYS, log)
+    served = ArbiterServer("third", path, KEYS, log)
     first, second = node.ask(served), node.ask(served)
     assert first is not None
     assert second is not None
     assert (first.holder, second.holder) == ("", "a"), (
         "the first question is for an arbiter that the node does not know"
     )
-    assert read_kept(path).votes["a b"].holder == "a"
+    assert read_arbiter_state(path).votes["a b"].holder == "a"
     assert "a has the vote of a b" in log.getvalue()
 
-    again = Served("third", path, KEYS, log)
-    assert read_kept(path).generation == first.sender.generation + 1
+    again = ArbiterServer("third", path, KEYS, log)
+    assert read_arbiter_state(path).generation == first.sender.generation + 1
     node.ask(again)
     answer = node.ask(again)
     assert answer is not None
@@ -61,7 +61,7 @@ def test_a_vote_is_on_the_disk_and_outlives_the_arbiter(tmp_path: Path) -> None:
 
 def test_who_speaks_for_another_or_has_no_key_is_not_answered(tmp_path: Path) -> None:
     log, node = io.StringIO(), Node()
-    served = Served("third", tmp_path / "arbiter.state", KEYS, log)
+    served = ArbiterServer("third", tmp_path / "arbiter.state", KEYS, log)
     assert node.ask(served, sender=Member("b", 1)) is None
     assert served.answer(b"anything", "test") is None
     assert "a speaks for b" in log.getvalue()
@@ -71,7 +71,7 @@ def test_a_state_that_is_none_is_told_and_kept(tmp_path: Path) -> None:
     path = tmp_path / "arbiter.state"
     path.write_text("{}")
     with pytest.raises(ValueError, match="expected what an arbiter wrote"):
-        Served("third", path, KEYS, io.StringIO())
+        ArbiterServer("third", path, KEYS, io.StringIO())
     assert path.read_text() == "{}"
 
 
@@ -82,5 +82,5 @@ def test_systemd_is_not_asked_for_an_arbiter_without_keys(tmp_path: Path, capsys
 
 def test_an_address_of_this_node_tells_nothing_of_the_network() -> None:
     pings = Pings(("127.0.0.1",), 1000, 1000, lambda _note: None)
-    assert not pings.can_tell
+    assert not pings.has_external_address
     pings.close()

@@ -160,7 +160,7 @@ def test_what_the_machine_does_not_have_is_told_before_anything_is_started(
 
 def test_a_python_without_handles_of_processes_is_named(monkeypatch, capsys) -> None:
     monkeypatch.delattr(os, "pidfd_open")
-    monkeypatch.setattr(command, "_ask", lambda _directories: None)
+    monkeypatch.setattr(command, "_query_status", lambda _directories: None)
     assert command.main(["start"]) == 1
     assert "was built without os.pidfd_open" in capsys.readouterr().err
 
@@ -284,7 +284,7 @@ def test_who_may_not_read_the_keys_lacks_a_permission_and_not_a_configuration(
         return opened(name, *rest, **more)
 
     monkeypatch.setattr(os, "open", refused)
-    monkeypatch.setattr(command, "_is_hidden", lambda name: str(name) == path)
+    monkeypatch.setattr(command, "_read_denied", lambda name: str(name) == path)
     places = [f"--{name}={here.base / name}" for name in ("config", "state", "run", "log")]
     assert command.main([action, "--node=one", f"--bind={NETWORK}.1", *places]) == 4
     assert "authkeys: error: cannot be read (Permission denied)" in capsys.readouterr().err

@@ -11,7 +11,7 @@ from heartbeat.messages import Quorum, Status, StatusQuery, StopNode
 from heartbeat.supervision.events import ChildAttached, ChildDetached, StopNodeAsked
 from ipc.credentials import Credentials
 from ipc.note import Note
-from ipc.permissions import Who
+from ipc.permissions import ClientCategory
 from ipc.refusal import NotPermitted
 from ipc.supervision import Attach
 from ipc.unix import Connection
@@ -39,7 +39,7 @@ class Shell:
 class Client:
     """Says one thing, then ends."""
 
-    def __init__(self, message: msgspec.Struct, who: Who) -> None:
+    def __init__(self, message: msgspec.Struct, who: ClientCategory) -> None:
         self._payloads = [msgspec.msgpack.encode(message)]
         self.who, self.peer = who, Credentials(4711, 1001, 1001)
         self.heard: list[bytes] = []
@@ -53,7 +53,7 @@ class Client:
         self.heard.append(payload)
 
 
-def ask(message: msgspec.Struct, who: Who) -> tuple[Shell, Client]:
+def ask(message: msgspec.Struct, who: ClientCategory) -> tuple[Shell, Client]:
     shell, client = Shell(), Client(message, who)
     asyncio.run(ControlSocket(shell).serve(cast(Connection, client)))
     return shell, client
@@ -61,20 +61,20 @@ def ask(message: msgspec.Struct, who: Who) -> tuple[Shell, Client]:
 
 @pytest.mark.parametrize("message", [StopNode("for fun"), Attach("crmd", 1), Attach("lrmd", 1)])
 def test_a_member_gives_no_orders_and_is_told_and_logged(message: msgspec.Struct) -> None:
-    shell, client = ask(message, Who.MEMBER)
+    shell, client = ask(message, ClientCategory.MEMBER)
     assert shell.events == []
     (answer,) = client.heard
     assert msgspec.msgpack.decode(answer, type=NotPermitted).text.startswith("only root and the daemons' user may ")
     assert [note.fields for note in shell.notes] == [{"pid": 4711, "uid": 1001}]
 
 
-@pytest.mark.parametrize("who", [Who.ROOT, Who.DAEMONS])
-def test_root_and_the_user_of_the_daemons_may(who: Who) -> None:
+@pytest.mark.parametrize("who", [ClientCategory.ROOT, ClientCategory.DAEMONS])
+def test_root_and_the_user_of_the_daemons_may(who: ClientCategory) -> None:
     assert ask(StopNode("maintenance"), who)[0].events == [StopNodeAsked("maintenance")]
     assert ask(Attach("lrmd", 1), who)[0].events == [ChildAttached("lrmd", 4711), ChildDetached("lrmd", 4711)]
 
 
 def test_a_member_may_look() -> None:
-    shell, client = ask(StatusQuery(), Who.MEMBER)
+    shell, client = ask(StatusQuery(), ClientCategory.MEMBER)
     assert [msgspec.msgpack.decode(each, type=Status) for each in client.heard] == [STATUS]
     assert shell.notes == []

@@ -2,7 +2,7 @@
 
 import pytest
 
-from heartbeat.config.corosync_conf import BadConf, decoded, encoded, mark_of, parse, with_value, without_value
+from heartbeat.config.corosync_conf import BadConf, config_digest, decoded, encoded, parse, with_value, without_value
 from heartbeat.corosync.ring_files import not_in_force
 
 CONF = """\
@@ -75,7 +75,9 @@ def test_an_error_has_its_line(text, line):
 
 def test_files_that_say_the_same_have_one_mark():
     other = "\ufeff" + CONF.replace("\t", "  ").replace("# by", "# from").replace("version: 2", "token: 1\nversion:2")
-    assert mark_of(parse(other)) == mark_of(parse(CONF)) != mark_of(parse(CONF.replace("3000", "3001")))
+    assert (
+        config_digest(parse(other)) == config_digest(parse(CONF)) != config_digest(parse(CONF.replace("3000", "3001")))
+    )
 
 
 def test_what_the_running_corosync_has_otherwise_is_named():

@@ -97,8 +97,8 @@ def test_a_goodbye_is_remembered_over_the_next_life() -> None:
     peers.receive(beat(1), at(0))
     peers.receive(beat(2, status="leaving"), at(100))
     _, effects = peers.receive(beat(1, generation=2), at(300))
-    assert peers.said_goodbye(Member("b", 1))
-    assert not peers.said_goodbye(Member("b", 2))
+    assert peers.announced_leave(Member("b", 1))
+    assert not peers.announced_leave(Member("b", 2))
     assert "peer.restarted" not in notes(effects)
 
 

@@ -8,12 +8,12 @@ import pytest
 
 from heartbeat import by_systemd
 from heartbeat.daemon import after_exit
-from heartbeat.daemon.last_words_process import LastWordsProcess
+from heartbeat.daemon.last_words_process import CrashAnnouncerProcess
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.orphaned_resources import OrphanedResources
 from heartbeat.daemon.saved_plan import SavedPlan, load_plan, save_plan
-from heartbeat.last_words import Speaker
-from heartbeat.last_words_plan import LastWordsPlan
+from heartbeat.last_words import CrashAnnouncer
+from heartbeat.last_words_plan import CrashAnnouncementPlan
 from heartbeat.lock_file import take_lock
 from heartbeat.supervision.emergency_stop import REPLACEMENTS_MAX, EmergencyStop
 from ipc.supervision import StopEverything
@@ -23,7 +23,7 @@ from remoted.lease import Lease, LeaseState
 from remoted.lease_file import LeaseFile
 from tests.unit.lrmd.process import ExecutorProcess, directories_below, ocf_agent
 
-PLAN = LastWordsPlan("a", (), (b"emptying",), (b"empty",), (b"failed",), None)
+PLAN = CrashAnnouncementPlan("a", (), (b"emptying",), (b"empty",), (b"failed",), None)
 
 
 @pytest.fixture
@@ -55,13 +55,13 @@ def save(directories):
 @pytest.mark.parametrize(("stop", "last_word"), [("rm", b"empty"), ("false", b"failed")])
 def test_a_killed_executor_is_replaced(orphan, stop, last_word):
     (directories, active), words = orphan(stop=stop), []
-    Speaker(PLAN, directories, words.append).speak()
+    CrashAnnouncer(PLAN, directories, words.append).announce()
     assert (words, active.exists()) == ([b"emptying", last_word], last_word == b"failed")
 
 
 def test_resources_left_running_for_maintenance_are_spared(orphan):
     directories, active = orphan(leave_running=True)
-    Speaker(PLAN, directories).speak()
+    CrashAnnouncer(PLAN, directories).announce()
     assert active.exists()
 
 
@@ -84,7 +84,7 @@ def test_after_exit_does_nothing_beside_a_running_node_or_after_a_clean_stop(orp
     with open(take_lock(directories.run / "heartbeat.lock"), "rb"):
         assert (after_exit.run(directories), active.exists()) == (0, True)
 
-    LastWordsProcess(directories, None, Log("a", tmp_path / "ha-log", None, None, tmp_path), "").dismiss()
+    CrashAnnouncerProcess(directories, None, Log("a", tmp_path / "ha-log", None, None, tmp_path), "").dismiss()
     assert (after_exit.run(directories), active.exists()) == (0, True)
 
 
@@ -95,7 +95,7 @@ def test_a_remote_node_stops_leased_resources_if_no_restart_follows(orphan, monk
     def survives(state, result, job):
         LeaseFile(directories.run).save(Lease(state))
         monkeypatch.setenv("SERVICE_RESULT", result)
-        monkeypatch.setattr(by_systemd, "look", lambda _unit: by_systemd.Unit(job=job))
+        monkeypatch.setattr(by_systemd, "query_unit", lambda _unit: by_systemd.Unit(job=job))
         assert remoted_after_exit.run(directories) == 0
         return active.exists()
 

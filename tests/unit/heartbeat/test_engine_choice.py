@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 
 from heartbeat.checks import check_files
-from heartbeat.config.engine import keep_engine, kept_engine
+from heartbeat.config.engine import record_engine, recorded_engine
 from heartbeat.config.ha_cf import parse_ha_cf
-from heartbeat.crypto.key_box import KeyLock
+from heartbeat.crypto.key_box import WrappingKeyPair
 from heartbeat.crypto.stream_seal import HandshakeFailed, StreamHandshake
-from heartbeat.daemon.reload import FilesInForce, read_again
+from heartbeat.daemon.reload import ActiveConfig, prepare_reload
 from heartbeat.file_changes import MeasureTimes, MoveAddress, SetTimes, TakeFiles
 from heartbeat.messages import Member
 from ipc.directories import NodeDirectories
@@ -64,9 +64,9 @@ def refusal(node, text):
 def test_a_node_starts_with_the_engine_that_it_last_ran_on(node):
     assert refusal(node, "engine corosync\n") == refusal(node, OWN) == ""
     (node.state / "heartbeat.state").touch()
-    assert kept_engine(node.state) == "heartbeat"
+    assert recorded_engine(node.state) == "heartbeat"
     assert "this node last ran on heartbeat" in refusal(node, "engine corosync\n")
-    keep_engine(node.state, "corosync")
+    record_engine(node.state, "corosync")
     assert refusal(node, "engine corosync\n") == ""
     assert "this node last ran on corosync" in refusal(node, OWN)
     (node.state / "engine").write_text("cman\n")
@@ -75,8 +75,8 @@ def test_a_node_starts_with_the_engine_that_it_last_ran_on(node):
 
 def taken(node, running, file, change=None):
     (node.config / "ha.cf").write_text(file)
-    in_force = FilesInForce("a", None, node, parsed(running).config, keys(), ())
-    return read_again(TakeFiles(1, change, trial=True), in_force, KeyLock(), None)
+    in_force = ActiveConfig("a", None, node, parsed(running).config, keys(), ())
+    return prepare_reload(TakeFiles(1, change, trial=True), in_force, WrappingKeyPair(), None)
 
 
 def test_a_running_node_takes_nothing_of_a_file_for_another_engine(node):
@@ -97,6 +97,6 @@ def test_a_stream_of_the_other_engine_is_refused_by_name():
     connector = StreamHandshake(keys(), Member("a", 1), bytes(32), "b")
     acceptor = StreamHandshake(keys(), Member("b", 1), bytes(32), None, "corosync")
     with pytest.raises(HandshakeFailed, match="'a' runs on engine heartbeat, and b on engine corosync"):
-        acceptor.take_hello(connector.hello)
+        acceptor.receive_hello(connector.hello)
     with pytest.raises(HandshakeFailed, match="'b' runs on engine corosync, and a on engine heartbeat"):
-        connector.take_hello(acceptor.hello)
+        connector.receive_hello(acceptor.hello)

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from heartbeat.events import Persist
 from heartbeat.views.agreement import Agreement
-from heartbeat.views.durable_promises import DurablePromises
+from heartbeat.views.durable_promises import DurableStateTracker
 from heartbeat.views.membership import Membership
 from tests.seeds import FULL
 from tests.unit.heartbeat.faults import live_through
@@ -29,8 +29,8 @@ def test_a_history_that_failed_once_stays_good(seed: int) -> None:
 
 
 def votes_without_disk(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(DurablePromises, "covers", lambda promises, number: True)
-    monkeypatch.setattr(DurablePromises, "reserve", lambda promises, number: [])
+    monkeypatch.setattr(DurableStateTracker, "covers", lambda promises, number: True)
+    monkeypatch.setattr(DurableStateTracker, "reserve", lambda promises, number: [])
 
 
 def votes_twice_for_a_number(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -38,19 +38,19 @@ def votes_twice_for_a_number(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def uses_a_generation_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    def begin_life(promises: DurablePromises) -> Persist:
+    def begin_life(promises: DurableStateTracker) -> Persist:
         asked = promises.asked
         state = replace(asked, generation=max(1, asked.generation), voted=asked.voted + 16)
         return promises._save(state)  # noqa: SLF001
 
-    monkeypatch.setattr(DurablePromises, "begin_life", begin_life)
+    monkeypatch.setattr(DurableStateTracker, "allocate_generation", begin_life)
 
 
 def believes_any_origin(monkeypatch: pytest.MonkeyPatch) -> None:
-    objection = Membership._objection  # noqa: SLF001
+    objection = Membership._rejection_reason  # noqa: SLF001
     monkeypatch.setattr(
         Membership,
-        "_objection",
+        "_rejection_reason",
         lambda *arguments: None if (reason := objection(*arguments)) == "origin" else reason,
     )
 

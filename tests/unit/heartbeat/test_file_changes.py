@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
-from heartbeat.config.authkeys_editing import sealing_with, with_key, without_others
+from heartbeat.config.authkeys_editing import with_active_key, with_key, without_others
 from heartbeat.config.comparison import compare_config, compare_keys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
-from heartbeat.crypto.key_box import BadBox, KeyLock, close_box, new_secret
-from heartbeat.daemon.reload import FilesInForce, read_again
+from heartbeat.crypto.key_box import BadBox, WrappingKeyPair, new_secret, wrap_key
+from heartbeat.daemon.reload import ActiveConfig, prepare_reload
 from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode, TakeFiles
 from ipc.directories import NodeDirectories
 
@@ -72,8 +72,8 @@ def test_keys_come_and_go_among_remarks() -> None:
     with pytest.raises(CannotChange, match="key 1 is sealed with here, not 2"):
         without_others(added, keys(added), 2)
     with pytest.raises(CannotChange, match="there is no key 3 here"):
-        sealing_with(added, keys(added), 3)
-    sealing = sealing_with(added, keys(added), 2)
+        with_active_key(added, keys(added), 3)
+    sealing = with_active_key(added, keys(added), 2)
     assert sealing == added.replace(b"auth 1", b"auth 2")
     left = without_others(sealing, keys(sealing), 2)
     assert left == b"# ours\nauth 2 # the first\n2 aes256-gcm " + secret + b"\n# end"
@@ -81,15 +81,15 @@ def test_keys_come_and_go_among_remarks() -> None:
 
 
 def test_a_key_is_locked_for_one_node() -> None:
-    one, other, secret = KeyLock(), KeyLock(), new_secret()
+    one, other, secret = WrappingKeyPair(), WrappingKeyPair(), new_secret()
     shown = one.show(keys(b"auth 1\n1 sha1 secret"))
-    box = close_box(secret, shown.lock)
+    box = wrap_key(secret, shown.lock)
     assert one.open(box) == secret
     assert secret not in box
     for lock, wrong in ((other, box), (one, box[:-1]), (one, b"")):
         with pytest.raises(BadBox):
             lock.open(wrong)
-    marks = [KeyLock().show(keys(b"auth 1\n1 sha1 " + word)).keys[0].mark for word in (b"secret", b"another")]
+    marks = [WrappingKeyPair().show(keys(b"auth 1\n1 sha1 " + word)).keys[0].mark for word in (b"secret", b"another")]
     assert marks[0] == shown.keys[0].mark != marks[1]
 
 
@@ -107,8 +107,10 @@ def test_a_trial_says_what_would_come_of_a_change(tmp_path: Path, change: FileCh
     (tmp_path / "ha.cf").write_text(text)
     (tmp_path / "authkeys").write_text("auth 1\n1 sha1 secret\n")
     (tmp_path / "authkeys").chmod(0o600)
-    running = FilesInForce("n1", None, directories, config(text), keys(b"auth 1\n1 sha1 secret"), ())
-    told = read_again(TakeFiles(7, change, trial=True), running, KeyLock(), lambda _: pytest.fail("nothing is opened"))
+    running = ActiveConfig("n1", None, directories, config(text), keys(b"auth 1\n1 sha1 secret"), ())
+    told = prepare_reload(
+        TakeFiles(7, change, trial=True), running, WrappingKeyPair(), lambda _: pytest.fail("nothing is opened")
+    )
     assert isinstance(told, FilesTaken)
     assert (told.number, told.ok, told.changes, told.problems) == (7, True, changes, ())
     assert (tmp_path / "ha.cf").read_text() == text

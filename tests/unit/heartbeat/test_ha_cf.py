@@ -9,7 +9,7 @@ import pytest
 from heartbeat.config.classic_lines import StonithLine
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.config.ha_cf_editing import without_node
-from heartbeat.config.links import ArbiterPlace, Bcast, Mcast, Ucast
+from heartbeat.config.links import ArbiterAddress, Bcast, Mcast, Ucast
 from heartbeat.tiebreak.evidence import Tiebreakers
 from ipc.problems import render
 
@@ -176,7 +176,7 @@ def test_what_decides_between_two_nodes() -> None:
         f"{MINIMUM}ping 10.0.0.9\nping_group routers 10.0.0.7 10.0.0.8\nudpport 700\narbiter third 10.0.0.5\n"
     )
     assert found.ping == ("10.0.0.9", "10.0.0.7", "10.0.0.8")
-    assert found.arbiter == ArbiterPlace("third", "10.0.0.5", 700)
+    assert found.arbiter == ArbiterAddress("third", "10.0.0.5", 700)
     assert found.ties() == Tiebreakers("third", pings=True, wait_for_all=False)
     assert found.stop_grace == 5000, "the node that does not get the vote needs time to stop its services"
     assert config(f"{MINIMUM}arbiter third\nstop-grace 0\n").stop_grace == 0

@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.addresses import OwnAddress, ipv6_ends
+from heartbeat.addresses import OwnAddress, best_local_ipv6_addresses
 from heartbeat.checks import CheckedFiles, check_files
-from heartbeat.config.alike import alike_values
+from heartbeat.config.alike import cluster_wide_values
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, without_node
 from heartbeat.config.links import Mcast, Ucast
 from heartbeat.network import links
-from heartbeat.network.links import LinkError, planned
+from heartbeat.network.links import LinkError, plan_links
 from heartbeat.network.refusals import Refusals
 from ipc.directories import NodeDirectories
 from ipc.problems import render
@@ -93,7 +93,7 @@ def test_lines_that_had_no_effect_keep_no_node_off_that_has_another_link(tmp_pat
 def test_machines_may_have_their_own_names_for_the_zone_of_a_ping_address() -> None:
     one, other = (config(f"bcast eth0\nping fe80::1%{device}\n") for device in ("eth0", "ens3"))
     assert one.ping == ("fe80::1%eth0",)
-    assert alike_values(one) == alike_values(other)
+    assert cluster_wide_values(one) == cluster_wide_values(other)
 
 
 @pytest.fixture
@@ -129,17 +129,17 @@ def hosts(monkeypatch: pytest.MonkeyPatch) -> list[socket.AddressFamily]:
     ],
 )
 def test_each_family_of_a_device_is_a_link(hosts: object, lines: str, addresses: list[tuple[str, ...]]) -> None:
-    assert [plan.addresses for plan in planned(config(lines).links)] == addresses
+    assert [plan.addresses for plan in plan_links(config(lines).links)] == addresses
 
 
 def test_without_ipv4_no_name_server_is_asked_for_it(hosts: list[socket.AddressFamily]) -> None:
-    planned(config("ucast eth6 new").links)
+    plan_links(config("ucast eth6 new").links)
     assert hosts == [socket.AF_UNSPEC]
 
 
 def test_a_name_without_an_address_of_the_family_is_told(hosts: object) -> None:
     with pytest.raises(LinkError, match="the host name old does not resolve to an IPv6 address"):
-        planned(config("ucast6 eth0 old").links)
+        plan_links(config("ucast6 eth0 old").links)
 
 
 OWN = (
@@ -165,7 +165,7 @@ OWN = (
     ids=["named", "near and lasting", "waited for", "of another interface", "link-local", "routed"],
 )
 def test_which_address_a_node_has_on_a_link(named: tuple[str, ...], is_routed: bool, ends: list[str]) -> None:
-    assert ipv6_ends(OWN, "eth0", named, is_routed=is_routed) == ends
+    assert best_local_ipv6_addresses(OWN, "eth0", named, is_routed=is_routed) == ends
 
 
 def test_a_node_is_added_and_removed_on_the_links_of_each_family() -> None:
@@ -201,7 +201,7 @@ def test_an_address_moves_however_it_is_written_but_not_to_the_other_family() ->
 def test_a_refused_sender_is_known_by_its_address() -> None:
     refusals = Refusals()
     refusals.count("[fd00::2]:694", "wrong digest", Milliseconds(0))
-    assert [sender.address for sender in refusals.just_now(Milliseconds(1))] == ["fd00::2"]
+    assert [sender.address for sender in refusals.recent(Milliseconds(1))] == ["fd00::2"]
 
 
 def test_the_last_ipv4_link_stays_while_a_node_knows_no_other(tmp_path: Path) -> None:

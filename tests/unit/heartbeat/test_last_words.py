@@ -10,7 +10,7 @@ import pytest
 
 from heartbeat import last_words_plan
 from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused, DatagramSealer
-from heartbeat.daemon.last_words_process import LastWordsProcess
+from heartbeat.daemon.last_words_process import CrashAnnouncerProcess
 from heartbeat.daemon.log import Log
 from heartbeat.events import (
     Booted,
@@ -19,12 +19,12 @@ from heartbeat.events import (
     Persisted,
 )
 from heartbeat.last_words import await_end
-from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, HOLDS_MS, pauses_ms
+from heartbeat.last_words_plan import DISMISSAL, DRAIN_ANNOUNCEMENTS, HOLDS_MS, pauses_ms
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
 from heartbeat.packets import Heartbeat, LastWord, Packet, Remains
 from heartbeat.supervision.children import LAST_WORDS_LOCK
 from heartbeat.supervision.events import ChildAttached, ProcessStarted
-from heartbeat.views.emptying import Emptying
+from heartbeat.views.emptying import DrainingPeers
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -82,8 +82,8 @@ def test_words_for_a_life_that_a_later_one_followed_change_nothing() -> None:
 
 
 def test_a_node_that_falls_silent_is_waited_for_no_longer() -> None:
-    emptying = Emptying()
-    assert SetTimer("emptying.b", Milliseconds(NOW + HOLDS_MS)) in emptying.heard(word("emptying"), NOW)
+    emptying = DrainingPeers()
+    assert SetTimer("emptying.b", Milliseconds(NOW + HOLDS_MS)) in emptying.on_announcement(word("emptying"), NOW)
     (note,) = emptying.expire("b")
     assert isinstance(note, Note)
     assert note.event == "peer.emptying_silent"
@@ -92,16 +92,16 @@ def test_a_node_that_falls_silent_is_waited_for_no_longer() -> None:
 
 @pytest.mark.parametrize("last", ["empty", "failed"])
 def test_what_was_said_before_the_very_last_word_and_comes_after_it_counts_no_more(last: Remains) -> None:
-    emptying = Emptying()
-    emptying.heard(word("emptying"), NOW)
-    assert CancelTimer("emptying.b") in emptying.heard(word(last), NOW)
-    assert emptying.heard(word("emptying"), NOW) == []
+    emptying = DrainingPeers()
+    emptying.on_announcement(word("emptying"), NOW)
+    assert CancelTimer("emptying.b") in emptying.on_announcement(word(last), NOW)
+    assert emptying.on_announcement(word("emptying"), NOW) == []
     assert emptying.nodes == ()
 
 
 def test_a_node_that_is_back_in_a_view_speaks_for_itself() -> None:
-    emptying = Emptying()
-    emptying.heard(word("emptying"), NOW)
+    emptying = DrainingPeers()
+    emptying.on_announcement(word("emptying"), NOW)
     emptying.installed(View(2, "a", (A, B)))
     assert emptying.nodes == ("b",)
     emptying.installed(View(3, "a", (A, AGAIN)))
@@ -118,8 +118,8 @@ def test_a_failed_stop_is_reported_to_the_controller_and_to_its_successor() -> N
 
 
 def test_a_failed_stop_is_remembered_until_the_node_is_down_or_back() -> None:
-    emptying = Emptying()
-    emptying.heard(word("failed"), NOW)
+    emptying = DrainingPeers()
+    emptying.on_announcement(word("failed"), NOW)
     emptying.installed(View(2, "a", (A, B)))
     assert (emptying.stop_failed(()), emptying.stop_failed(("b",))) == (("b",), ())
     emptying.installed(View(3, "a", (A, AGAIN)))
@@ -183,14 +183,14 @@ def test_a_node_without_last_words_is_told_none() -> None:
 
 def test_a_word_holds_until_the_next_but_one() -> None:
     pauses = list(pauses_ms())
-    assert len(pauses) == EMPTYING_WORDS
+    assert len(pauses) == DRAIN_ANNOUNCEMENTS
     assert all(one + other + 500 < HOLDS_MS for one, other in pairwise(pauses))
 
 
 # the one who speaks
 
 
-def leave(connection: socket.socket, will: last_words_plan.LastWordsPlan) -> None:
+def leave(connection: socket.socket, will: last_words_plan.CrashAnnouncementPlan) -> None:
     descriptor = os.memfd_create("testament")
     os.write(descriptor, msgspec.msgpack.encode(will))
     socket.send_fds(connection, [b"testament"], [descriptor])
@@ -203,7 +203,7 @@ def test_the_newest_plan_counts_unless_the_process_left_in_good_order(dismissed:
     with its:
         with mine:
             for name in ("first", "second"):
-                leave(mine, last_words_plan.LastWordsPlan(name, (), (), (), (), None))
+                leave(mine, last_words_plan.CrashAnnouncementPlan(name, (), (), (), (), None))
             if dismissed:
                 mine.send(DISMISSAL)
         left = await_end(its, lambda _: None)
@@ -218,7 +218,7 @@ def test_a_process_that_died_before_it_left_a_plan_has_nothing_to_say() -> None:
 
 
 def test_nobody_is_made_ready_to_speak_for_a_process_that_left_in_good_order(tmp_path: Path) -> None:
-    will = LastWordsProcess(
+    will = CrashAnnouncerProcess(
         NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path),
         None,
         Log("a", tmp_path / "log", None, None, tmp_path),
@@ -226,5 +226,5 @@ def test_nobody_is_made_ready_to_speak_for_a_process_that_left_in_good_order(tmp
     )
     will.seal(DatagramSealer(keys(), ALICE, SALT), ALICE, msgspec.msgpack.encode)
     will.dismiss()
-    will.keep("a", (), NOW, understood=True)
+    will.refresh("a", (), NOW, understood=True)
     assert not (tmp_path / LAST_WORDS_LOCK).exists()

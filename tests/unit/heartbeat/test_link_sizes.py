@@ -12,7 +12,7 @@ from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramSealer
 from heartbeat.file_changes import NarrowPath
 from heartbeat.messages import NO_QUORUM, LinkStatus, Member, Status
 from heartbeat.network.link_buffers import ROUNDS, fit_buffers, round_bytes
-from heartbeat.network.link_mtu import FORGOTTEN_AFTER, HURRY, ROUND_MS, TOLD_MAX, LinkSizes, round_ms
+from heartbeat.network.link_mtu import FORGOTTEN_AFTER, HURRY, REPORTED_PATHS_MAX, ROUND_MS, LinkSizes, round_ms
 from heartbeat.packets import Heartbeat, SizeReport, ViewId
 from ipc.units import Milliseconds
 from tests.unit.heartbeat.test_seal import keys
@@ -46,12 +46,12 @@ class Pair:
         self.sent += len(probes) + 1
         for size, _ in probes:
             if carries(name, size):
-                self.sizes[other].probe_came(name, size, self.now)
+                self.sizes[other].record_probe(name, size, self.now)
         if carries(name, REPORT_BYTES):
-            self.sizes[other].report_came(report, self.now)
+            self.sizes[other].record_report(report, self.now)
 
     def known(self) -> tuple[NarrowPath | None, NarrowPath | None]:
-        return self.sizes["a"].narrow_to("b"), self.sizes["b"].narrow_to("a")
+        return self.sizes["a"].black_hole_to("b"), self.sizes["b"].black_hole_to("a")
 
 
 def up_to(limit: int) -> Carries:
@@ -122,10 +122,10 @@ def test_a_node_that_is_not_heard_does_not_hurry_for_ever() -> None:
 def test_a_node_behind_a_narrow_port_of_a_large_cluster_still_reports_in_a_small_packet() -> None:
     sizes, names, now = LinkSizes("me"), [f"node{number:03}.example.com" for number in range(100)], Milliseconds(0)
     for name in names * 4:
-        sizes.probe_came(name, 1024, now)
-        sizes.report_came(SizeReport(Member(name, 1), 1500, "whole", ()), now)
+        sizes.record_probe(name, 1024, now)
+        sizes.record_report(SizeReport(Member(name, 1), 1500, "whole", ()), now)
     _, report = sizes.round(Member("me", 1), 1500, names, now)
-    assert len(report.narrow) == TOLD_MAX
+    assert len(report.narrow) == REPORTED_PATHS_MAX
     assert len(msgspec.msgpack.encode(report)) < 800
     assert sizes.due_at(100) == round_ms(100) > 6 * ROUND_MS
 

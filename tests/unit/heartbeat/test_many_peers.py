@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from heartbeat.events import DatagramReceived
 from heartbeat.messages import Member
-from heartbeat.network.link_watch import LinkWatch
+from heartbeat.network.link_watch import LinkManager
 from heartbeat.network.packet_reader import PacketReader
 from heartbeat.packets import SizeProbe
 from heartbeat.timing import Timing
-from heartbeat.views.announcer import Announcer, HeartbeatExtras, Words
+from heartbeat.views.announcer import AdvertisedState, Announcer, HeartbeatExtras
 from heartbeat.views.membership import BOUND_TIMER
 from tests.unit.heartbeat.cluster import Cluster
 
@@ -23,8 +23,8 @@ PEERS = tuple(Member(f"n{number:02}", 1) for number in range(1, 64))
 
 def having_spoken():
     announcer = Announcer(Member("n00", 1), TIMES)
-    words = Words("starting", None, 0, 0, PEERS[:-1], ready=True, controller="up")
-    announcer.say(words, HeartbeatExtras(), 0)
+    words = AdvertisedState("starting", None, 0, 0, PEERS[:-1], ready=True, controller="up")
+    announcer.next_heartbeat(words, HeartbeatExtras(), 0)
     return announcer, words
 
 
@@ -54,7 +54,7 @@ def test_the_bound_of_a_broken_view_counts_from_the_news_and_not_from_the_look_a
     for name, news in (("n06", {"ready": False}), ("n07", {"view": None})):
         cluster.give("n00", DatagramReceived(replace(sent[name], sequence=sent[name].sequence + 1, **news), "eth0"))
     assert BOUND_TIMER not in cluster.hosts["n00"].timers
-    cluster.run(cluster.settings.look_ms(23))
+    cluster.run(cluster.settings.search_interval_ms(23))
 
     assert cluster.hosts["n00"].timers[BOUND_TIMER][0] == known_at + cluster.settings.deadtime_ms
 
@@ -77,7 +77,7 @@ def test_the_loss_of_the_controller_and_any_among_nine_nodes_is_told_at_once():
 
 
 def test_nothing_waits_among_five_nodes():
-    assert (TIMES.gap_ms(4), TIMES.look_ms(4), TIMES.growth_ms(4), TIMES.rest_ms(4)) == (50, 0, 0, 0)
+    assert (TIMES.gap_ms(4), TIMES.search_interval_ms(4), TIMES.growth_ms(4), TIMES.read_delay_ms(4)) == (50, 0, 0, 0)
 
 
 class Link:
@@ -103,7 +103,7 @@ class Link:
 def test_datagrams_wait_for_the_end_of_a_rest_unless_they_are_asked_for():
     async def play():
         came, link = asyncio.Queue(), Link()
-        watch = LinkWatch(10_000, came.put_nowait, lambda note: None, lambda: None)
+        watch = LinkManager(10_000, came.put_nowait, lambda note: None, lambda: None)
         watch.begin([link], ("a", "b"))
         watch.rest_ms = 3_600_000
         link.peer.send(b"1")
@@ -126,7 +126,9 @@ def test_a_list_of_who_is_heard_is_made_once_and_everything_else_is_read_each_ti
     announcer, words = having_spoken()
     reader = PacketReader()
     said = [words, replace(words, ready=False), replace(words, hears=PEERS[1:]), replace(words, hears=PEERS[:2])]
-    sent = [announcer.say(each, HeartbeatExtras(answers=(at,) * 62), at).packet for at, each in enumerate(said)]
+    sent = [
+        announcer.next_heartbeat(each, HeartbeatExtras(answers=(at,) * 62), at).packet for at, each in enumerate(said)
+    ]
     sent.append(SizeProbe(PEERS[0], bytes(1400)))
 
     read = [reader.read("n00", msgspec.msgpack.encode(each)) for each in sent]

@@ -36,7 +36,7 @@ from heartbeat.messages import (
 )
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Accept, Heartbeat, Install, NodeStatus, Packet, Propose, Refuse, ViewId, Withdraw
-from heartbeat.quorum.self_reset import Promise
+from heartbeat.quorum.self_reset import ResetPromise
 from heartbeat.session.messages import Chunk, CloseLink, PeerLinkUp, Resume, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
     ChildAttached,
@@ -459,7 +459,7 @@ def test_a_goodbye_is_said_only_where_the_members_know_what_is_left_running(know
 
 
 def test_the_last_node_that_leaves_something_running_is_not_reset(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Promise, "settle", lambda promise, *_: setattr(promise, "given", True))
+    monkeypatch.setattr(ResetPromise, "settle", lambda promise, *_: setattr(promise, "given", True))
     bench = Bench()
     bench.in_view()
     effects = bench.beat(status="leaving")
@@ -476,7 +476,7 @@ def test_the_last_node_that_leaves_something_running_is_not_reset(monkeypatch: p
 
 @pytest.mark.parametrize(("awaited", "cut_off", "kept"), [("vm", True, True), ("vm", False, False), ("", True, False)])
 def test_who_leaves_cut_off_while_a_guest_may_come_is_reset(monkeypatch, awaited, cut_off, kept) -> None:
-    monkeypatch.setattr(Promise, "settle", lambda promise, *_: setattr(promise, "given", True))
+    monkeypatch.setattr(ResetPromise, "settle", lambda promise, *_: setattr(promise, "given", True))
     bench = Bench()
     if cut_off:
         bench.live()

@@ -1,21 +1,21 @@
 """What is on disk before it is used."""
 
 from heartbeat.events import DurableState
-from heartbeat.views.durable_promises import RESERVE, DurablePromises
+from heartbeat.views.durable_promises import RESERVE, DurableStateTracker
 
 SAVED = DurableState(generation=4, voted=20, nodes=("a", "b"))
 
 
 def test_a_life_begins_above_every_generation_and_number_that_was_used() -> None:
-    promises = DurablePromises(SAVED)
-    persist = promises.begin_life()
+    promises = DurableStateTracker(SAVED)
+    persist = promises.allocate_generation()
     assert persist.state == DurableState(generation=5, voted=20 + RESERVE, nodes=("a", "b"))
     assert promises.synced == SAVED
 
 
 def test_a_number_is_covered_only_when_the_disk_has_it() -> None:
-    promises = DurablePromises(SAVED)
-    persist = promises.begin_life()
+    promises = DurableStateTracker(SAVED)
+    persist = promises.allocate_generation()
     assert not promises.covers(21)
     promises.persisted(persist.token)
     assert promises.covers(21)
@@ -24,8 +24,8 @@ def test_a_number_is_covered_only_when_the_disk_has_it() -> None:
 
 
 def test_more_numbers_are_promised_before_the_reserve_runs_out_and_only_once() -> None:
-    promises = DurablePromises(SAVED)
-    promises.persisted(promises.begin_life().token)
+    promises = DurableStateTracker(SAVED)
+    promises.persisted(promises.allocate_generation().token)
     assert promises.reserve(20 + RESERVE // 2) == []
     (persist,) = promises.reserve(21 + RESERVE // 2)
     assert persist.state.voted == 21 + RESERVE // 2 + RESERVE
@@ -33,8 +33,8 @@ def test_more_numbers_are_promised_before_the_reserve_runs_out_and_only_once() -
 
 
 def test_a_later_write_holds_what_the_earlier_ones_did() -> None:
-    promises = DurablePromises(SAVED)
-    first, second = promises.begin_life(), promises.keep_nodes(("a", "b", "c"))
+    promises = DurableStateTracker(SAVED)
+    first, second = promises.allocate_generation(), promises.save_voters(("a", "b", "c"))
     promises.persisted(second.token)
     assert promises.synced == DurableState(generation=5, voted=20 + RESERVE, nodes=("a", "b", "c"))
     promises.persisted(first.token)
@@ -42,7 +42,7 @@ def test_a_later_write_holds_what_the_earlier_ones_did() -> None:
 
 
 def test_an_unknown_token_promises_nothing() -> None:
-    promises = DurablePromises(SAVED)
-    promises.begin_life()
+    promises = DurableStateTracker(SAVED)
+    promises.allocate_generation()
     promises.persisted(77)
     assert promises.synced == SAVED

@@ -65,7 +65,7 @@ def test_the_first_node_survives_the_one_that_joined_it_and_no_other(is_member: 
     """`crm cluster join`: the second node is in the view before it has its vote."""
     quorum = QuorumCore("a", ("a",), initdead_ms=3000, waits_for_all=True)
     quorum.installed(view(1, "a", "b" if is_member else "x"), ())
-    quorum.count_by(("a", "b"))
+    quorum.set_voters(("a", "b"))
     quorum.installed(view(2, "a"), ())
     assert (now(quorum).quorate, now(quorum).config_writes) == (is_member, is_member)
 
@@ -126,7 +126,7 @@ def test_a_member_without_a_vote_is_of_one_mind_with_the_voter_of_its_view() -> 
         assert quorum.absent_voters() == ("b",)
 
 
-@pytest.mark.parametrize("forget", [QuorumCore.new_life, QuorumCore.left_view])
+@pytest.mark.parametrize("forget", [QuorumCore.start_incarnation, QuorumCore.left_view])
 def test_a_new_life_and_a_lost_view_end_the_partnership(forget: object) -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
@@ -147,7 +147,7 @@ def test_time_gives_a_lonely_node_of_three_nothing() -> None:
 def test_a_new_node_list_counts_at_once() -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
-    quorum.count_by(("a", "b", "c"))
+    quorum.set_voters(("a", "b", "c"))
     assert (now(quorum).quorate, now(quorum).expected) == (True, 3)
     quorum.installed(view(2, "a"), ())
     assert not now(quorum).quorate

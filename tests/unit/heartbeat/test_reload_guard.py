@@ -10,15 +10,15 @@ from msgspec.structs import replace
 from crmd.messages import NodeFiles
 from heartbeat.checks import check_files
 from heartbeat.config.authkeys import parse_authkeys
-from heartbeat.crypto.key_box import KeyLock
+from heartbeat.crypto.key_box import WrappingKeyPair
 from heartbeat.daemon import reload_guard, shell
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.loop import HeartbeatDaemon
-from heartbeat.daemon.reload import FilesInForce, read_again
-from heartbeat.daemon.watchdog_feeder import keep
+from heartbeat.daemon.reload import ActiveConfig, prepare_reload
+from heartbeat.daemon.watchdog_feeder import save_reset_promise
 from heartbeat.events import DurableState
 from heartbeat.file_changes import FilesTaken, TakeFiles
-from heartbeat.network.links import LastHeard, planned
+from heartbeat.network.links import LastHeard, plan_links
 from heartbeat.realtime import boot_clock
 from ipc.directories import NodeDirectories
 from tests.unit.heartbeat.test_alike import member, told
@@ -29,7 +29,7 @@ ADDED, SELECTED, DROPPED = f"{OLD}2 sha1 new\n", "auth 2\n1 sha1 old\n2 sha1 new
 
 
 def shown(text):
-    return KeyLock().show(parse_authkeys(text.encode(), Path("authkeys")).keys)
+    return WrappingKeyPair().show(parse_authkeys(text.encode(), Path("authkeys")).keys)
 
 
 def write_files(path, keys=OLD, more=""):
@@ -47,7 +47,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
     log, applied = Log("n1", None, None, None, path / "log"), []
 
     async def reload():
-        place = shell.NodePlace("n1", directories, None, is_machine=False)
+        place = shell.LocalNode("n1", directories, None, is_machine=False)
         daemon = HeartbeatDaemon(place, files.config, files.keys, DurableState(), log)
         layer = SimpleNamespace(view=SimpleNamespace(names=members), quorum=SimpleNamespace(quorate=True))
         vars(daemon).update(_layer=layer, _take=lambda ready, _: applied.append(ready.discard()))
@@ -93,13 +93,13 @@ def test_node_lines_must_not_cost_quorum(tmp_path):
 
 def test_a_trial_reports_the_link_and_watchdog_that_a_restart_would_lose(tmp_path):
     directories, files = write_files(tmp_path, more="watchdog /dev/watchdog\n")
-    keep(tmp_path, 5000)
-    (plan,) = planned(files.config.links)
+    save_reset_promise(tmp_path, 5000)
+    (plan,) = plan_links(files.config.links)
     link = SimpleNamespace(plan=plan, heard={"n2": LastHeard("127.0.0.2", boot_clock())})
-    running = FilesInForce("n1", None, directories, files.config, files.keys, (link,))
-    assert read_again(TakeFiles(trial=True), running, KeyLock(), None).restart_risks == ()
+    running = ActiveConfig("n1", None, directories, files.config, files.keys, (link,))
+    assert prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks == ()
     (tmp_path / "ha.cf").write_text("node n1 n2\nucast lo 127.0.0.1\n")
-    links, watchdog = read_again(TakeFiles(trial=True), running, KeyLock(), None).restart_risks
+    links, watchdog = prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks
     assert "none of the links on which it hears n2" in links
     assert "has no watchdog" in watchdog
 

@@ -9,7 +9,7 @@ from heartbeat.crypto.datagram_seal import WINDOW, DatagramOpener, DatagramRefus
 from heartbeat.crypto.seal import BadSeal, derive_seal
 from heartbeat.crypto.stream_seal import HandshakeFailed, StreamHandshake, StreamSeals
 from heartbeat.messages import Member
-from heartbeat.network.refusals import TELL_EVERY_MS, Refusals
+from heartbeat.network.refusals import LOG_INTERVAL_MS, Refusals
 from ipc.units import Milliseconds
 
 SECRET = b"an-example-secret"
@@ -138,19 +138,19 @@ def test_a_window_takes_each_number_once_in_any_order() -> None:
     numbers = list(range(1, WINDOW + 1))
     random.Random(2).shuffle(numbers)
     window = ReplayWindow()
-    assert all(window.take(number) for number in numbers)
-    assert not any(window.take(number) for number in [*numbers, 0, -5])
-    assert window.take(10 * WINDOW)
-    assert not window.take(9 * WINDOW)
-    assert window.take(9 * WINDOW + 1)
+    assert all(window.accept(number) for number in numbers)
+    assert not any(window.accept(number) for number in [*numbers, 0, -5])
+    assert window.accept(10 * WINDOW)
+    assert not window.accept(9 * WINDOW)
+    assert window.accept(9 * WINDOW + 1)
 
 
 def shake(connector_keys: AuthKeys, acceptor_keys: AuthKeys) -> tuple[StreamSeals, StreamSeals]:
     connector = StreamHandshake(connector_keys, ALICE, b"1" * 32, expected="bob")
     acceptor = StreamHandshake(acceptor_keys, BOB, b"2" * 32, expected=None)
-    proof_of_acceptor = acceptor.take_hello(connector.hello)
-    proof_of_connector = connector.take_hello(acceptor.hello)
-    seals = connector.take_proof(proof_of_acceptor), acceptor.take_proof(proof_of_connector)
+    proof_of_acceptor = acceptor.receive_hello(connector.hello)
+    proof_of_connector = connector.receive_hello(acceptor.hello)
+    seals = connector.verify_proof(proof_of_acceptor), acceptor.verify_proof(proof_of_connector)
     assert (connector.peer, acceptor.peer) == (BOB, ALICE)
     return seals
 
@@ -176,29 +176,29 @@ def test_a_stranger_gets_no_stream(method: Method) -> None:
 def test_a_recorded_handshake_does_not_work_again() -> None:
     connector = StreamHandshake(keys(), ALICE, b"1" * 32, expected="bob")
     first = StreamHandshake(keys(), BOB, b"2" * 32, expected=None)
-    first.take_hello(connector.hello)
-    proof = connector.take_hello(first.hello)
+    first.receive_hello(connector.hello)
+    proof = connector.receive_hello(first.hello)
     second = StreamHandshake(keys(), BOB, b"3" * 32, expected=None)
-    second.take_hello(connector.hello)
+    second.receive_hello(connector.hello)
     with pytest.raises(HandshakeFailed):
-        second.take_proof(proof)
+        second.verify_proof(proof)
 
 
 def test_a_proof_that_is_reflected_is_refused() -> None:
     connector = StreamHandshake(keys(), ALICE, b"1" * 32, expected="bob")
     acceptor = StreamHandshake(keys(), BOB, b"2" * 32, expected=None)
-    acceptor.take_hello(connector.hello)
+    acceptor.receive_hello(connector.hello)
     with pytest.raises(HandshakeFailed):
-        connector.take_proof(connector.take_hello(acceptor.hello))
+        connector.verify_proof(connector.receive_hello(acceptor.hello))
 
 
 def test_the_wrong_peer_and_our_own_name_are_refused() -> None:
     connector = StreamHandshake(keys(), ALICE, b"1" * 32, expected="carol")
     with pytest.raises(HandshakeFailed, match="bob answered where carol was expected"):
-        connector.take_hello(StreamHandshake(keys(), BOB, b"2" * 32, expected=None).hello)
+        connector.receive_hello(StreamHandshake(keys(), BOB, b"2" * 32, expected=None).hello)
     acceptor = StreamHandshake(keys(), ALICE, b"2" * 32, expected=None)
     with pytest.raises(HandshakeFailed, match="our own name"):
-        acceptor.take_hello(connector.hello)
+        acceptor.receive_hello(connector.hello)
 
 
 def test_the_connectors_key_holds_for_both_so_that_keys_can_be_changed_node_by_node() -> None:
@@ -215,12 +215,14 @@ def test_the_connectors_key_holds_for_both_so_that_keys_can_be_changed_node_by_n
 )
 def test_a_hello_that_is_none_is_refused(data: bytes) -> None:
     with pytest.raises(HandshakeFailed, match="does not speak our protocol"):
-        StreamHandshake(keys(), BOB, b"2" * 32, expected=None).take_hello(data)
+        StreamHandshake(keys(), BOB, b"2" * 32, expected=None).receive_hello(data)
 
 
 def test_refusals_are_told_once_and_then_at_a_bounded_rate() -> None:
     refusals = Refusals()
-    notes = [refusals.count("10.0.0.9:694", "wrong digest", Milliseconds(at)) for at in range(0, 3 * TELL_EVERY_MS, 10)]
+    notes = [
+        refusals.count("10.0.0.9:694", "wrong digest", Milliseconds(at)) for at in range(0, 3 * LOG_INTERVAL_MS, 10)
+    ]
     told = [note for note in notes if note is not None]
     assert len(told) == 3
     assert told[0].text == "A packet from 10.0.0.9:694 is refused: wrong digest"

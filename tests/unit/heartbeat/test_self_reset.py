@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.daemon.watchdog_feeder import FAILED, forget, keep, kept
+from heartbeat.daemon.watchdog_feeder import FAILED, clear_reset_promise, load_reset_promise, save_reset_promise
 from heartbeat.messages import Member, SelfReset, View
 from heartbeat.packets import Heartbeat, ViewId
-from heartbeat.quorum.self_reset import PeerPromises, Promise
+from heartbeat.quorum.self_reset import PeerPromises, ResetPromise
 from ipc.units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")
@@ -27,16 +27,16 @@ def beat(sender: Member, answer: int | None, *, promises_ms: int = 0) -> Heartbe
     )  # fmt: skip
 
 
-def promised() -> Promise:
+def promised() -> ResetPromise:
     """Node a, at 1000 ms: all have answered its heartbeat of that time."""
-    promise = Promise("a", keepalive_ms=1000, deadtime_ms=10_000)
+    promise = ResetPromise("a", keepalive_ms=1000, deadtime_ms=10_000)
     promise.armed(WATCHDOG_MS)
     promise.wanted = True
     promise.sent(1, Milliseconds(1000))
     for peer in (B, C):
-        promise.heard(beat(peer, 1), A)
+        promise.record_acknowledgement(beat(peer, 1), A)
     assert promise.settle(VIEW, VOTERS, (), Milliseconds(1100)) is True
-    assert promise.said_ms == WATCHDOG_MS
+    assert promise.advertised_ms == WATCHDOG_MS
     return promise
 
 
@@ -49,9 +49,9 @@ def test_who_hears_no_majority_feeds_its_watchdog_for_half_of_its_time() -> None
 def test_an_answer_counts_from_the_heartbeat_that_it_answers_however_late_it_comes() -> None:
     promise = promised()
     promise.sent(2, Milliseconds(2000))
-    promise.heard(beat(B, 1), A)
+    promise.record_acknowledgement(beat(B, 1), A)
     assert not promise.may_feed(VOTERS, (), Milliseconds(1001 + LEASE_MS)), "an old answer came again"
-    promise.heard(beat(B, 2), A)
+    promise.record_acknowledgement(beat(B, 2), A)
     assert promise.may_feed(VOTERS, (), Milliseconds(2000 + LEASE_MS)), "two of three are a majority"
     assert not promise.may_feed(VOTERS, (), Milliseconds(2001 + LEASE_MS))
 
@@ -60,7 +60,7 @@ def test_who_may_go_on_without_this_node_vouches_for_it_no_more() -> None:
     promise = promised()
     promise.sent(2, Milliseconds(4000))
     for peer in (B, C):
-        promise.heard(beat(peer, 0), A)
+        promise.record_acknowledgement(beat(peer, 0), A)
     assert not promise.may_feed(VOTERS, (), Milliseconds(1001 + LEASE_MS))
 
 
@@ -76,12 +76,12 @@ def test_the_last_node_goes_on_where_all_others_left_in_good_order() -> None:
     ids=["a majority knows", "cut off", "one is unaccounted for", "all others stopped before"],
 )
 def test_services_are_left_to_run_where_nobody_can_take_them_for_ended(know: str, down: str, may: bool) -> None:
-    assert promised().may_end(know, VOTERS, down) == may
+    assert promised().may_disarm(know, VOTERS, down) == may
 
 
 def test_a_life_after_a_pause_needs_answers_of_its_own() -> None:
     promise = promised()
-    promise.new_life()
+    promise.start_incarnation()
     assert not promise.may_feed(VOTERS, (), Milliseconds(1200))
 
 
@@ -105,14 +105,14 @@ def test_a_suspended_machine_whose_watchdog_slept_too_has_broken_its_promise() -
 def test_nothing_is_promised_that_others_could_not_rely_on(
     watchdog_ms: int, voters: tuple[str, ...], answers: tuple[int | None, ...], wanted: bool
 ) -> None:
-    promise = Promise("a", keepalive_ms=1000, deadtime_ms=10_000)
+    promise = ResetPromise("a", keepalive_ms=1000, deadtime_ms=10_000)
     promise.armed(watchdog_ms)
     promise.wanted = wanted
     promise.sent(1, Milliseconds(1000))
     for peer, answer in zip((B, C), answers, strict=True):
-        promise.heard(beat(peer, answer), A)
+        promise.record_acknowledgement(beat(peer, answer), A)
     assert promise.settle(VIEW, voters, (), Milliseconds(1100)) is None
-    assert promise.said_ms == 0
+    assert promise.advertised_ms == 0
     assert promise.may_feed(voters, (), Milliseconds(900_000)), "a watchdog for hangs alone is fed as ever"
 
 
@@ -120,33 +120,33 @@ def test_a_promise_holds_until_everybody_has_heard_that_it_ends() -> None:
     promise = promised()
     promise.wanted = False
     assert promise.settle(VIEW, VOTERS, (), Milliseconds(2000)) is None
-    assert promise.said_ms == 0
+    assert promise.advertised_ms == 0
     promise.sent(2, Milliseconds(2001))
-    promise.heard(beat(B, 2), A)
+    promise.record_acknowledgement(beat(B, 2), A)
     assert promise.settle(VIEW, VOTERS, (), Milliseconds(2100)) is None, "c may still rely on it"
     assert not promise.may_feed(VOTERS, (), Milliseconds(9000))
-    promise.heard(beat(C, 2), A)
+    promise.record_acknowledgement(beat(C, 2), A)
     assert promise.settle(VIEW, VOTERS, (), Milliseconds(2200)) is False
     assert promise.may_feed(VOTERS, (), Milliseconds(900_000))
 
 
 def test_a_promise_counts_of_who_was_in_our_view_until_it_says_goodbye() -> None:
     peers = PeerPromises()
-    peers.heard(beat(B, 1, promises_ms=5000), None)
+    peers.record_heartbeat(beat(B, 1, promises_ms=5000), None)
     assert peers.given == ()
-    peers.heard(beat(B, 1, promises_ms=5000), VIEW)
+    peers.record_heartbeat(beat(B, 1, promises_ms=5000), VIEW)
     assert peers.given == (SelfReset("b", 1, 5000),)
     peers.left(("b",))
     assert peers.given == ()
 
 
 def test_the_next_heartbeat_of_a_boot_reads_what_the_last_one_promised(tmp_path: Path) -> None:
-    assert kept(tmp_path) is None
-    keep(tmp_path, 10_000)
-    assert kept(tmp_path) == 10_000
-    keep(tmp_path, FAILED)
-    assert kept(tmp_path) == FAILED
+    assert load_reset_promise(tmp_path) is None
+    save_reset_promise(tmp_path, 10_000)
+    assert load_reset_promise(tmp_path) == 10_000
+    save_reset_promise(tmp_path, FAILED)
+    assert load_reset_promise(tmp_path) == FAILED
     (tmp_path / "resets-itself").write_text("another-boot 10000\n")
-    assert kept(tmp_path) is None
-    forget(tmp_path)
-    assert kept(tmp_path) is None
+    assert load_reset_promise(tmp_path) is None
+    clear_reset_promise(tmp_path)
+    assert load_reset_promise(tmp_path) is None

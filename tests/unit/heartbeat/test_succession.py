@@ -3,7 +3,7 @@
 import pytest
 
 from heartbeat.messages import Member, View, unheard
-from heartbeat.views.view_change import succeed
+from heartbeat.views.view_change import compare_views
 from tests.unit.heartbeat.test_detector import at, beat, detector
 
 A, B, C = (Member(name, 1) for name in "abc")
@@ -20,5 +20,5 @@ A, B, C = (Member(name, 1) for name in "abc")
 def test_a_node_that_is_still_heard_was_lost_by_somebodys_deafness(b_hears, now, told):
     peers = detector()
     peers.receive(beat(1, hears=b_hears), at(100))
-    installed = succeed(C, View(1, "a", (A, B, C)), View(2, "a", (A, C)), (1, 1), peers, at(now))
+    installed = compare_views(C, View(1, "a", (A, B, C)), View(2, "a", (A, C)), (1, 1), peers, at(now))
     assert (installed.lost, unheard("b", installed.deaf)) == (("b",), told)

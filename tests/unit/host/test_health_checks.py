@@ -15,12 +15,12 @@ from host.health.members_alike import about_stalls, compare
 from host.health.publishing import published
 from ipc.notice import OTHER, Topic
 from manage.actions.asking_devices import FencingTest
-from manage.actions.watchdog_fencing import about_watchdogs
+from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.status.checks import check_results
 from manage.status.finding import REMEMBERED_S, UNSEEN, WRONG, Finding
 from manage.status.health import findings
-from manage.status.live_parts import LiveParts
-from manage.status.served import read_served
+from manage.status.live_parts import ControllerStatus
+from manage.status.served import read_status_with_services
 from stonith.messages import DeviceAnswer
 from tests.unit.console.clusters import WELL
 from tests.unit.crmsh.samples import TWO_NODES
@@ -57,20 +57,20 @@ def test_a_fencing_test_is_evidence_only_for_the_devices_that_it_covered() -> No
 )
 def test_fencing_passes_only_with_armed_watchdogs(watchdog: WatchdogNow | None, result: str) -> None:
     document = fenced_by(option='name="stonith-watchdog-timeout" value="30s"')
-    live = list(about_watchdogs(document, [now(ONE, watchdog=watchdog)]))
-    found = findings(read_served(document), [], [], live=live)
+    live = list(check_fencing_watchdogs(document, [now(ONE, watchdog=watchdog)]))
+    found = findings(read_status_with_services(document), [], [], live=live)
     assert {each.name: each.result for each in check_results(found)}["fencing"] == result
     assert ("fencing.ok" in codes(found)) == (result == "pass")
 
 
 def test_checks_without_evidence_do_not_pass() -> None:
-    found = findings(read_served(fenced_by("ipmi")), [], [], live=[A_FILE])
+    found = findings(read_status_with_services(fenced_by("ipmi")), [], [], live=[A_FILE])
     results = {each.name: each.result for each in check_results(found)}
     assert [results[name] for name in ("fencing", "machines", "surroundings", "quorum")] == [*["not-run"] * 3, "pass"]
 
 
 def test_no_observation_time_is_claimed_while_a_resource_is_unmonitored() -> None:
-    status = read_served(WELL.encode())
+    status = read_status_with_services(WELL.encode())
     status.services = [replace(each, well_at=100) for each in status.services]
     assert any(each.well_at for each in findings(status, [], []))
     found = findings(status, [], [], unmonitored=[status.services[0].parts[0].name])
@@ -100,7 +100,7 @@ def test_published_findings_do_not_quote_protected_files() -> None:
 def test_a_remote_node_waits_for_the_end_of_maintenance_after_a_restore(maintenance: str, level: str) -> None:
     remote = '<primitive id="r1" class="ocf" provider="pacemaker" type="remote"/>'
     document = fenced_by("ipmi", option=f'name="maintenance-mode" value="{maintenance}"', more=remote)
-    (finding,) = (each for each in findings(read_served(document), [], []) if each.node == "r1")
+    (finding,) = (each for each in findings(read_status_with_services(document), [], []) if each.node == "r1")
     assert finding.level == level
     assert level == WRONG or (finding.remedy.command, finding.is_mending) == ("crm maintenance off", False)
 
@@ -115,8 +115,8 @@ def test_a_remote_node_waits_for_the_end_of_maintenance_after_a_restore(maintena
     ids=["same condition", "similar text", "released DC"],
 )
 def test_a_note_is_merged_with_a_finding_by_its_topic(text: str, topics: tuple[Topic, ...], is_shown: bool) -> None:
-    status = read_served(TWO_NODES.encode())
-    LiveParts([text], [], topics=topics).complete(status)
+    status = read_status_with_services(TWO_NODES.encode())
+    ControllerStatus([text], [], topics=topics).merge_into(status)
     assert (text in [each.text for each in findings(status, [], [])]) == is_shown
 
 

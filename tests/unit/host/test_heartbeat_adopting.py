@@ -12,7 +12,7 @@ from cib.values.other_manager_mark import OTHER_MANAGER
 from crmd.classic.files import read_plan
 from heartbeat.config.ha_cf import parse_ha_cf
 from host.adopting import from_heartbeat, heartbeat_here
-from host.adopting.from_heartbeat import Classic, against, first_cib
+from host.adopting.from_heartbeat import HeartbeatCluster, first_cib, migration_objections
 from ipc.directories import NodeDirectories
 from manage.configuration.verify import verify_cib
 from manage.ground.failure import Failure
@@ -21,11 +21,13 @@ HERE = os.uname().nodename
 HA_CF = "keepalive 1\ndeadtime 9\nbcast lo\n{}node " + HERE + " other\n"
 
 
-def classic(directory: Path, lines: str, held: str, active: tuple[str, ...] = ("other",), extra: str = "") -> Classic:
+def classic(
+    directory: Path, lines: str, held: str, active: tuple[str, ...] = ("other",), extra: str = ""
+) -> HeartbeatCluster:
     (directory / "haresources").write_text(lines.replace("HERE", HERE))
     config = parse_ha_cf(HA_CF.format(extra).encode(), directory / "ha.cf", HERE).config
     plan = read_plan(directory, config.for_import())
-    return Classic(config, False, plan, held, active, False)
+    return HeartbeatCluster(config, False, plan, held, active, False)
 
 
 @pytest.mark.parametrize(
@@ -42,16 +44,16 @@ def classic(directory: Path, lines: str, held: str, active: tuple[str, ...] = ("
     ],
 )
 def test_the_node_that_runs_nothing_goes_first(tmp_path, lines, held, why):
-    found = [finding.text for finding in against(classic(tmp_path, lines, held))]
+    found = [finding.text for finding in migration_objections(classic(tmp_path, lines, held))]
     assert [why in text for text in found] == ([True] if why else [])
 
 
 def test_the_last_node_goes_with_its_services(tmp_path):
-    assert list(against(classic(tmp_path, "HERE 10.0.0.80\n", "all", active=()))) == []
+    assert list(migration_objections(classic(tmp_path, "HERE 10.0.0.80\n", "all", active=()))) == []
 
 
 def test_a_watchdog_is_in_the_way(tmp_path):
-    (found,) = against(classic(tmp_path, "other 10.0.0.80\n", "local", extra="watchdog /dev/watchdog\n"))
+    (found,) = migration_objections(classic(tmp_path, "other 10.0.0.80\n", "local", extra="watchdog /dev/watchdog\n"))
     assert "resets this machine when Heartbeat ends" in found.text
 
 

@@ -13,7 +13,7 @@ from heartbeat.config.ha_cf import parse_ha_cf
 from host.adopting import engine_files, pacemaker_marks, ring_groups
 from host.adopting.converting import our_cib
 from host.adopting.corosync_conf import read_corosync_conf
-from host.adopting.from_pacemaker import their_configuration
+from host.adopting.from_pacemaker import configuration_for_pacemaker
 from host.adopting.objections import Sbd, objections
 from host.adopting.other_manager import read_sbd
 from manage.configuration.verify import verify, verify_cib
@@ -68,7 +68,7 @@ def test_sbd_counts_as_it_runs_and_as_it_will_start(titles, settings, watches):
 
 
 def test_pacemakers_marks_stay_on_its_side():
-    marked = their_configuration(Document.from_bytes(our_cib(theirs())), theirs(), is_marked=True)
+    marked = configuration_for_pacemaker(Document.from_bytes(our_cib(theirs())), theirs(), is_marked=True)
     assert [node.attributes for node in nodes(marked)] == [{"maintenance": "true"}] * 2
     assert [each for each in verify(marked) if each.code.startswith("schema.")] == []
     assert pacemaker_marks.are_in(marked)

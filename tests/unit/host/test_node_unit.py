@@ -24,10 +24,10 @@ def places(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path,
 
 def test_an_update_renews_our_unit_only_where_it_is_in_force(places):
     ours, _, _ = places
-    node_unit.offer()
+    node_unit.install_if_free()
     assert not ours.exists()
     ours.write_text("[Unit]\nDescription=Pacekeeper cluster node\n")
-    node_unit.offer()
+    node_unit.install_if_free()
     assert "StateDirectoryMode=0750" in ours.read_text()
 
 
@@ -35,7 +35,7 @@ def test_an_update_leaves_it_masked(places):
     ours, theirs, _ = places
     theirs.unlink()
     ours.symlink_to(os.devnull)
-    node_unit.offer()
+    node_unit.install_if_free()
     assert ours.is_symlink()
 
 
@@ -43,14 +43,14 @@ def test_a_link_that_was_made_for_one_never_starts_the_other(places):
     ours, theirs, link = places
     node_unit.place()
     link.symlink_to(ours)
-    node_unit.take_back()
+    node_unit.restore_classic()
     assert not link.is_symlink()
 
     link.symlink_to(theirs)
     node_unit.withdraw()
     assert link.is_symlink()
     theirs.unlink()
-    node_unit.offer()
+    node_unit.install_if_free()
     assert (ours.exists(), link.is_symlink()) == (True, False)
 
 

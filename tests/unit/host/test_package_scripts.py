@@ -68,7 +68,7 @@ def test_the_programs_work_after_a_power_cut_at_any_point_and_come_back(root, mo
     before = state(root)
     for _ in interruptions(monkeypatch, lambda: package_scripts.place(root)):
         assert {called(root, name, "nginx") for name in PLACES} == {("nginx|", 5)}
-        package_scripts.take_back(root)
+        package_scripts.remove(root)
         assert state(root) == before
 
 
@@ -77,5 +77,5 @@ def test_a_program_that_an_administrator_has_diverted_stays_his(root):
     subprocess.run(["dpkg-divert", "--root", root, "--local", "--no-rename", program], capture_output=True, check=True)
     package_scripts.place(root)
     assert called(root, program.name, "pacemaker", "stop") == ("pacemaker|stop|", 5)
-    package_scripts.take_back(root)
+    package_scripts.remove(root)
     assert list(Diversions(root).listed()) == [program]

@@ -52,5 +52,5 @@ def test_nothing_is_left_where_its_package_was_removed_meanwhile(pcs, tmp_path):
     pcs.with_name("pcs.distrib").unlink()
     pcs_filter.place(tmp_path)
     assert called(pcs, "status").returncode == 127
-    pcs_filter.take_back(tmp_path)
+    pcs_filter.remove(tmp_path)
     assert (list(pcs.parent.iterdir()), Diversions(tmp_path).listed()) == ([], {})

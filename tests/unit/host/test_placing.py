@@ -12,7 +12,7 @@ import pytest
 
 from host.placing import names, other_stack
 from host.placing.diversions import OWN_LIST
-from host.placing.errors import PlacingError
+from host.placing.errors import InstallError
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
 
@@ -95,20 +95,20 @@ def test_all_names_are_ours_until_they_are_taken_back(root: Path) -> None:
     assert names.is_placed(root)
     assert names.place(root) == [TAKEN]
     assert state(root) == placed
-    assert names.take_back(root) == [TAKEN]
+    assert names.restore_originals(root) == [TAKEN]
     assert state(root) == before
-    assert names.take_back(root) == []
+    assert names.restore_originals(root) == []
     assert state(root) == before
 
 
 @BOTH
 def test_where_only_installed_the_free_names_are_ours(root: Path) -> None:
     before = state(root)
-    names.offer(root)
+    names.link_free_names(root)
     offered = state(root)
     assert offered.keys() - before.keys() == {"usr/sbin/crm", "usr/sbin/pacekeeper"}
     names.place(root)
-    names.take_back(root)
+    names.restore_originals(root)
     assert state(root) == offered
     names.place(root)
     names.withdraw(root)
@@ -117,11 +117,11 @@ def test_where_only_installed_the_free_names_are_ours(root: Path) -> None:
 
 @BOTH
 @pytest.mark.parametrize("is_resumed", [True, False])
-@pytest.mark.parametrize("change", [names.place, names.take_back])
+@pytest.mark.parametrize("change", [names.place, names.restore_originals])
 def test_an_interrupted_change_is_finished_or_undone_by_the_next(
     root: Path, monkeypatch: pytest.MonkeyPatch, change: Callable[[Path], object], is_resumed: bool
 ) -> None:
-    undo = names.take_back if change is names.place else names.place
+    undo = names.restore_originals if change is names.place else names.place
     undo(root)
     before = state(root)
     for _ in interruptions(monkeypatch, lambda: change(root)):
@@ -136,7 +136,7 @@ def test_what_a_package_puts_aside_meanwhile_is_what_comes_back(root: Path) -> N
     names.place(root)
     (root / "usr/sbin/crm_mon.distrib").write_text("theirs, newer")
     (root / "usr/sbin/crm.distrib").write_text("a package that came later")
-    assert names.take_back(root) == [FREE, TAKEN]
+    assert names.restore_originals(root) == [FREE, TAKEN]
     assert (root / "usr/sbin/crm_mon").read_text() == "theirs, newer"
     assert (root / "usr/sbin/crm").read_text() == "a package that came later"
 
@@ -151,7 +151,7 @@ def test_what_rpm_writes_into_a_place_meanwhile_is_what_comes_back(root: Path, i
     if is_noticed:
         assert names.place(root) == [FREE, TAKEN]
         assert state(root)["usr/sbin/crm_mon"] == str(OURS / "crm_mon")
-    assert names.take_back(root) == [FREE, TAKEN]
+    assert names.restore_originals(root) == [FREE, TAKEN]
     assert [path.read_text() for path in (root / "usr/sbin").iterdir()] == ["theirs, newer"] * 2
 
 
@@ -159,17 +159,17 @@ def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monk
     aside = root / "usr/sbin/crm_mon.distrib"
     aside.write_text("somebody's")
     before = state(root)
-    with pytest.raises(PlacingError, match=r"/usr/sbin/crm_mon\.distrib is there already"):
+    with pytest.raises(InstallError, match=r"/usr/sbin/crm_mon\.distrib is there already"):
         names.place(root)
     assert state(root) == before
     aside.unlink()
     subprocess.run(["dpkg-divert", "--quiet", "--root", root, "--no-rename", "--add", FREE], check=True)
     before = state(root)
-    with pytest.raises(PlacingError, match="/usr/sbin/crm is diverted by the administrator"):
+    with pytest.raises(InstallError, match="/usr/sbin/crm is diverted by the administrator"):
         names.place(root)
     assert state(root) == before
     monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "pacemakerd"])
-    with pytest.raises(PlacingError, match="corosync, pacemakerd still run here"):
+    with pytest.raises(InstallError, match="corosync, pacemakerd still run here"):
         names.place(root)
     assert state(root) == before
 
@@ -184,15 +184,15 @@ def test_corosync_may_run_and_has_its_tools_where_it_is_the_engine(root: Path, m
     assert state(root)["usr/sbin/corosync-cfgtool"] == "real"
     assert "corosync" not in state(root)["diverted"]
     monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "pacemakerd"])
-    with pytest.raises(PlacingError, match=r"^pacemakerd still runs here"):
+    with pytest.raises(InstallError, match=r"^pacemakerd still runs here"):
         names.place(root, keeps_corosync=True)
 
 
 def test_without_dpkg_only_free_names_can_be_ours(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shutil, "which", lambda _program: None)
-    with pytest.raises(PlacingError, match="/usr/sbin/crm_mon belongs to another package"):
+    with pytest.raises(InstallError, match="/usr/sbin/crm_mon belongs to another package"):
         names.place(root)
     (root / "usr/sbin/crm_mon").unlink()
     assert names.place(root) == []
-    names.take_back(root)
+    names.restore_originals(root)
     assert not list((root / "usr/sbin").iterdir())

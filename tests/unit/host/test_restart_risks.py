@@ -93,7 +93,7 @@ def test_crm_stops_nothing_unless_forced(monkeypatch):
     ran = []
     monkeypatch.setattr(cluster_restart, "gather", lambda _: facts(3, 2))
     monkeypatch.setattr(cluster_restart.here, "is_engine", lambda: False)
-    monkeypatch.setattr(cluster, "_by_kind", lambda _, nodes, words, *__, **___: ran.append((nodes, words)))
+    monkeypatch.setattr(cluster, "_run_by_node_type", lambda _, nodes, words, *__, **___: ran.append((nodes, words)))
     session = SimpleNamespace(force=False, agree=False, backend=SimpleNamespace(client=lambda: None))
     with pytest.raises(CommandError, match="nothing was stopped"):
         cluster.restart(session, ["n1"])

@@ -43,10 +43,10 @@ def test_they_are_ours_and_then_as_before(root: Path) -> None:
     assert "heartbeat.service" in placed["etc/systemd/system/pacemaker.service"]
     assert "etc/systemd/system/multi-user.target.wants/pacemaker.service" not in placed, "nobody has enabled our node"
     assert stand_ins.are_placed(root)
-    stand_ins.take_back(root)
+    stand_ins.restore_originals(root)
     assert state(root) == before
     assert not stand_ins.are_placed(root)
-    stand_ins.take_back(root)
+    stand_ins.restore_originals(root)
     assert state(root) == before
 
 
@@ -58,7 +58,7 @@ def test_corosync_keeps_its_unit_where_it_is_the_engine(root: Path) -> None:
     on_heartbeat = state(root)
     stand_ins.place(root, keeps_corosync=True)
     assert stand_ins.keep_corosync(root)
-    assert stand_ins.standing(root) == ("pacemaker.service",)
+    assert stand_ins.installed_units(root) == ("pacemaker.service",)
     assert own.read_text() == before["etc/systemd/system/corosync.service"]
     assert not own.with_name("corosync.service.d").exists()
     of_node = "".join(text for name, text in state(root).items() if "heartbeat.service.d" in name)
@@ -67,7 +67,7 @@ def test_corosync_keeps_its_unit_where_it_is_the_engine(root: Path) -> None:
     stand_ins.place(root)
     assert state(root) == on_heartbeat
     stand_ins.place(root, keeps_corosync=True)
-    stand_ins.take_back(root)
+    stand_ins.restore_originals(root)
     assert state(root) == before
 
 
@@ -76,5 +76,5 @@ def test_what_an_administrator_has_written_comes_back(root: Path) -> None:
     own.write_text(THEIRS + "# with more memory\n")
     stand_ins.place(root)
     assert own.read_text() != THEIRS
-    stand_ins.take_back(root)
+    stand_ins.restore_originals(root)
     assert own.read_text() == THEIRS + "# with more memory\n"

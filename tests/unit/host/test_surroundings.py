@@ -55,7 +55,7 @@ def test_closed_port_of_a_remote_node():
 @pytest.mark.parametrize("answers", [True, False])
 def test_firewall_is_suspected_only_if_the_node_answers_ping(answers, monkeypatch):
     monkeypatch.setattr(socket, "create_connection", Mock(side_effect=TimeoutError))
-    monkeypatch.setattr("ocf.icmp.answering", Mock(return_value={0} if answers else set()))
+    monkeypatch.setattr("ocf.icmp.ping_targets", Mock(return_value={0} if answers else set()))
     assert (remote_ports.about_port("r1", MachineAddress("127.0.0.1", 3121)) is not None) is answers
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from heartbeat.by_systemd import Unit
-from host.placing.unit_ends import COROSYNC, PACEMAKER, order_for_node, unit_to_stop
+from host.placing.unit_ends import COROSYNC, PACEMAKER, action_for_node, unit_to_stop
 
 ORDERED_BY = 400
 
@@ -34,7 +34,7 @@ ORDERED_BY = 400
     ],
 )
 def test_only_what_nobody_has_ordered_is_passed_on_to_the_node(asked, node, order):
-    assert order_for_node(asked, node, ordered_by=ORDERED_BY) == order
+    assert action_for_node(asked, node, ordered_by=ORDERED_BY) == order
 
 
 @pytest.mark.parametrize(

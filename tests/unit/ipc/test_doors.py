@@ -9,8 +9,18 @@ from pathlib import Path
 import pytest
 
 from ipc import unix
-from ipc.credentials import Credentials, peer_credentials, who_is
-from ipc.permissions import DOOR_OF, Deed, Door, Right, Who, may, may_enter, right, those_who_may
+from ipc.credentials import Credentials, classify_client, peer_credentials
+from ipc.permissions import (
+    ACCESS_POINT_OF,
+    AccessPoint,
+    ClientCategory,
+    Privilege,
+    Right,
+    describe_permitted_users,
+    may,
+    may_enter,
+    right,
+)
 
 PAGE = Path(__file__).parents[3] / "docs/user/security.md"
 HACLIENT = 105
@@ -30,55 +40,56 @@ def rows_of_the_page() -> list[list[str]]:
 
 def test_the_page_says_what_the_daemons_go_by() -> None:
     heading, _, *rows = rows_of_the_page()
-    assert heading == ["door", "to", *(who.value for who in Who)]
+    assert heading == ["door", "to", *(who.value for who in ClientCategory)]
     shown = ""
     told = []
     for door, deed, *rights in rows:
         shown = door.strip("`") or shown
         told.append((shown, deed, *rights))
     assert told == [
-        (door.value, deed.value, *(right(who, deed).value for who in Who)) for deed, door in DOOR_OF.items()
+        (door.value, deed.value, *(right(who, deed).value for who in ClientCategory))
+        for deed, door in ACCESS_POINT_OF.items()
     ]
 
 
 def test_every_door_and_deed_has_its_place_in_the_table() -> None:
-    assert list(DOOR_OF) == list(Deed)
-    assert set(DOOR_OF.values()) == set(Door)
+    assert list(ACCESS_POINT_OF) == list(Privilege)
+    assert set(ACCESS_POINT_OF.values()) == set(AccessPoint)
 
 
 def test_only_the_controller_treats_members_differently() -> None:
     """No other daemon knows the lists."""
-    members = (Who.HACLUSTER, Who.MEMBER, Who.LISTED, Who.UNLISTED)
-    for deed, door in DOOR_OF.items():
-        if door is not Door.CONTROLLER:
+    members = (ClientCategory.HACLUSTER, ClientCategory.MEMBER, ClientCategory.LISTED, ClientCategory.UNLISTED)
+    for deed, door in ACCESS_POINT_OF.items():
+        if door is not AccessPoint.CONTROLLER:
             assert len({right(who, deed) for who in members}) == 1, deed
 
 
 def test_nobody_without_a_right_of_his_own_may_more_than_root() -> None:
-    for deed in Deed:
-        if deed not in (Deed.LOG_IN, Deed.HAVE_CARRIED_OUT):
-            assert right(Who.ROOT, deed) is Right.YES
+    for deed in Privilege:
+        if deed not in (Privilege.LOG_IN, Privilege.HAVE_CARRIED_OUT):
+            assert right(ClientCategory.ROOT, deed) is Right.YES
 
 
 @pytest.mark.parametrize(
     ("peer", "expected"),
     [
-        (Credentials(1, 0, 0), Who.ROOT),
-        (Credentials(1, 1001, HACLIENT), Who.MEMBER),
-        (Credentials(1, 1001, 1001, (4, HACLIENT)), Who.MEMBER),
-        (Credentials(1, 1001, 1001, (4,)), Who.OTHER),
-        (Credentials(1, 1001, 0, (0,)), Who.OTHER),
+        (Credentials(1, 0, 0), ClientCategory.ROOT),
+        (Credentials(1, 1001, HACLIENT), ClientCategory.MEMBER),
+        (Credentials(1, 1001, 1001, (4, HACLIENT)), ClientCategory.MEMBER),
+        (Credentials(1, 1001, 1001, (4,)), ClientCategory.OTHER),
+        (Credentials(1, 1001, 0, (0,)), ClientCategory.OTHER),
     ],
 )
-def test_who_somebody_is_follows_from_his_numbers(peer: Credentials, expected: Who) -> None:
-    assert who_is(peer, HACLIENT) is expected
-    if expected is Who.MEMBER:
-        assert who_is(peer, None) is Who.OTHER
+def test_who_somebody_is_follows_from_his_numbers(peer: Credentials, expected: ClientCategory) -> None:
+    assert classify_client(peer, HACLIENT) is expected
+    if expected is ClientCategory.MEMBER:
+        assert classify_client(peer, None) is ClientCategory.OTHER
 
 
 def test_the_user_of_the_daemons_is_known(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1001)
-    assert who_is(Credentials(1, 1001, 1001), HACLIENT) is Who.DAEMONS
+    assert classify_client(Credentials(1, 1001, 1001), HACLIENT) is ClientCategory.DAEMONS
 
 
 def test_the_kernel_tells_user_and_groups() -> None:
@@ -106,16 +117,16 @@ def test_a_socket_is_open_to_those_who_may_do_something_there_whatever_the_umask
 
 
 def test_words_for_a_refusal_name_those_who_may() -> None:
-    assert those_who_may(Deed.STOP_NODE) == "root and the daemons' user"
-    assert may_enter(Who.MEMBER, Door.HEARTBEAT)
-    assert not may_enter(Who.OTHER, Door.HEARTBEAT)
-    assert not may(Who.LISTED, Deed.WRITE), "without asking the lists"
+    assert describe_permitted_users(Privilege.STOP_NODE) == "root and the daemons' user"
+    assert may_enter(ClientCategory.MEMBER, AccessPoint.HEARTBEAT)
+    assert not may_enter(ClientCategory.OTHER, AccessPoint.HEARTBEAT)
+    assert not may(ClientCategory.LISTED, Privilege.WRITE), "without asking the lists"
 
 
 def test_the_page_has_no_word_of_a_door_that_is_gone() -> None:
     named = set(re.findall(r"`([\w-]+\.socket)`", PAGE.read_text(encoding="utf-8")))
     of_the_console = {"console.socket"}  # it lets in to pages, not to a daemon
-    assert named - of_the_console <= {door.value for door in Door}
+    assert named - of_the_console <= {door.value for door in AccessPoint}
 
 
 def test_a_door_that_is_closed_waits_for_nobody_and_keeps_its_name(tmp_path):

@@ -34,13 +34,13 @@ def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_com
         notes: list[Note] = []
         room = UnprivilegedClients(notes.append)
         first, *_ = mine = list(visits(1001, EACH_MAX))
-        assert [room.come(each) for each in mine] == [""] * EACH_MAX
-        refused = [room.come(each) for each in visits(1001, 50)]
+        assert [room.admit(each) for each in mine] == [""] * EACH_MAX
+        refused = [room.admit(each) for each in visits(1001, 50)]
         assert refused == [f"user 1001 has {EACH_MAX} connections here already: end one first"] * 50
         assert [note.fields for note in notes] == [{"pid": 10010, "uid": 1001}] * LINES_MAX
-        assert [room.come(each) for each in visits(1002, 1)] == [""]
-        room.go(first)
-        assert [room.come(each) for each in visits(1001, 1)] == [""]
+        assert [room.admit(each) for each in visits(1002, 1)] == [""]
+        room.release(first)
+        assert [room.admit(each) for each in visits(1001, 1)] == [""]
 
     asyncio.run(body())
 
@@ -49,8 +49,8 @@ def test_many_users_together_have_a_bound_too() -> None:
     async def body() -> None:
         room = UnprivilegedClients(lambda _: None)
         for uid in range(ALL_MAX // EACH_MAX):
-            assert not any(room.come(each) for each in visits(uid, EACH_MAX))
-        assert "try again later" in room.come(next(visits(9999, 1)))
+            assert not any(room.admit(each) for each in visits(uid, EACH_MAX))
+        assert "try again later" in room.admit(next(visits(9999, 1)))
 
     asyncio.run(body())
 
@@ -61,7 +61,7 @@ def test_a_question_may_be_so_long_and_no_longer(tmp_path: Path, length: int, ta
         got: asyncio.Future[bytes | None] = asyncio.get_running_loop().create_future()
 
         async def listen(connection: unix.Connection) -> None:
-            assert not UnprivilegedClients(lambda _: None).come(connection)
+            assert not UnprivilegedClients(lambda _: None).admit(connection)
             got.set_result(await connection.receive())
 
         server = await unix.serve(tmp_path / "lrmd.socket", listen)

@@ -40,7 +40,7 @@ class Worker:
         """A call of our own agent, over at once; what it said."""
         end = await self.run(Launch(("agent", action), environment, MODULE))
         assert (end.exit_code, end.errors) == (0, "")
-        self.processes.over(end.run_id, signalled=signalled)
+        self.processes.release_run(end.run_id, signalled=signalled)
         return end.output.split()
 
 
@@ -92,7 +92,7 @@ def test_a_signal_that_was_sent_for_one_call_never_meets_the_next() -> None:
         first = await worker.run(Launch(("agent", "nothing"), {}, MODULE))
         second = await worker.call("nothing")
         assert second != first.output.split(), "the first may still be sent a signal"
-        worker.processes.over(first.run_id, signalled=True)
+        worker.processes.release_run(first.run_id, signalled=True)
         with suppress(ProcessLookupError):  # it ends for that by itself, too
             os.kill(int(first.output), signal.SIGKILL)
         assert await worker.call("nothing") == second

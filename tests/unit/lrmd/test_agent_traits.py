@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from lrmd.agent_traits import Described, NoTraits, describe
+from lrmd.agent_traits import InvalidMetadata, ParsedMetadata, describe
 from lrmd.classes.agent_class import Launch
 from lrmd.messages import AgentName, AgentTraits
-from lrmd.traits_cache import TraitsCache, is_own
+from lrmd.traits_cache import MetadataCache, is_metadata_run
 
 AGENT = AgentName("ocf", "test", "Agent")
 
@@ -31,12 +31,12 @@ PARAMETERS = (
 
 def test_an_agent_of_ocf_1_1_reloads_what_it_marks_as_reloadable() -> None:
     told = describe(metadata("1.1", PARAMETERS, "start", "reload", "reload-agent"))
-    assert told == Described(AgentTraits(("user", "passwd", "mode", "config"), ("passwd",)), "reload-agent")
+    assert told == ParsedMetadata(AgentTraits(("user", "passwd", "mode", "config"), ("passwd",)), "reload-agent")
 
 
 def test_an_agent_of_ocf_1_0_with_a_reload_takes_over_everything_that_is_not_unique() -> None:
     told = describe(metadata("1.0", PARAMETERS, "start", "reload"))
-    assert told == Described(AgentTraits(("config",), ("passwd",)), "reload")
+    assert told == ParsedMetadata(AgentTraits(("config",), ("passwd",)), "reload")
 
 
 @pytest.mark.parametrize(("version", "actions"), [("1.0", ("start",)), ("1.1", ("start", "reload"))])
@@ -62,7 +62,7 @@ def test_a_version_that_is_none_counts_as_the_oldest(version: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "usage: Agent {start|stop}", "<resource-agent>", "<other/>"])
 def test_what_is_no_meta_data_is_refused(text: str) -> None:
-    with pytest.raises(NoTraits):
+    with pytest.raises(InvalidMetadata):
         describe(text)
 
 
@@ -94,12 +94,12 @@ class Cached:
         self.complaints: list[str] = []
         self.path = path
         self.path.write_text("")
-        self.cache = TraitsCache(
+        self.cache = MetadataCache(
             lambda run_id, _launch: self.runs.append(run_id), lambda _agent, why: self.complaints.append(why)
         )
 
     def learn(self) -> int:
-        return self.cache.learn(AGENT, Launch((str(self.path), "meta-data"), {}))
+        return self.cache.fetch(AGENT, Launch((str(self.path), "meta-data"), {}))
 
     def answer(self, text: str, code: int = 0) -> None:
         self.cache.ended(self.runs[-1], code, text)
@@ -114,7 +114,7 @@ def test_an_agent_is_asked_once_and_again_when_its_file_is_another(tmp_path: Pat
     assert world.cache.reload_action(AGENT) == "reload-agent"
 
     world.path.write_text("a new version")
-    assert is_own(world.learn())
+    assert is_metadata_run(world.learn())
     assert world.cache.traits(AGENT) is None
     world.answer(metadata("1.0", PARAMETERS, "reload"))
     assert world.cache.traits(AGENT) == AgentTraits(("config",), ("passwd",))
@@ -123,9 +123,9 @@ def test_an_agent_is_asked_once_and_again_when_its_file_is_another(tmp_path: Pat
 def test_who_waits_is_told_when_the_meta_data_came_and_when_it_will_not_come(tmp_path: Path) -> None:
     world = Cached(tmp_path / "Agent")
     told: list[str] = []
-    assert not world.cache.when_learned(AGENT, lambda: told.append("too early"))
+    assert not world.cache.when_fetched(AGENT, lambda: told.append("too early"))
     world.learn()
-    assert world.cache.when_learned(AGENT, lambda: told.append("failed"))
+    assert world.cache.when_fetched(AGENT, lambda: told.append("failed"))
     world.cache.lost(world.runs[-1], "the worker died")
     assert told == ["failed"]
     assert world.cache.traits(AGENT) is None
@@ -136,12 +136,12 @@ def test_an_agent_without_meta_data_is_asked_again_but_not_waited_for_until_it_h
     world.learn()
     world.answer("", 1)
     assert world.learn()
-    assert not world.cache.when_learned(AGENT, lambda: None)
+    assert not world.cache.when_fetched(AGENT, lambda: None)
     world.answer(metadata("1.1", PARAMETERS, "reload-agent"))
     assert world.cache.traits(AGENT) is not None
     world.path.write_text("a new version")
     world.learn()
-    assert world.cache.when_learned(AGENT, lambda: None)
+    assert world.cache.when_fetched(AGENT, lambda: None)
 
 
 def test_what_is_wrong_with_an_agent_is_said_once(tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ import msgspec
 
 from ipc.note import Note
 from ipc.supervision import StopEverything
-from lrmd.events import AsStarted, SavedResource
+from lrmd.events import SavedResource, StartParameters
 from lrmd.messages import AgentName, Forget
 from tests.unit.lrmd.node import DUMMY, STAMP, Node, operation
 
@@ -282,7 +282,7 @@ def test_a_fence_device_has_nothing_that_runs() -> None:
     device = AgentName("stonith", "", "fence_lab")
     node = Node.ready()
     node.run(operation("ipmi", "start", agent=device, parameters=OLD))
-    record: AsStarted | None = node.directory.resources["ipmi"].started
+    record: StartParameters | None = node.directory.resources["ipmi"].started
     assert record is None
     node.order(operation("ipmi", "stop", agent=device, parameters=NEW))
     assert running(node) == ("stop", NEW)

@@ -9,9 +9,9 @@ import pytest
 from ipc.credentials import Credentials
 from ipc.directories import NodeDirectories
 from ipc.note import Note
-from ipc.permissions import Who
+from ipc.permissions import ClientCategory
 from ipc.unix import Connection
-from lrmd.agent_queries import OPEN_MAX, ToolQuestions, ToolRun
+from lrmd.agent_queries import OPEN_MAX, ToolQueries, ToolRun
 from lrmd.agents import AgentFinder
 from lrmd.clients import ExecutorClients
 from lrmd.messages import (
@@ -37,7 +37,9 @@ MEMBER = Credentials(pid=4711, uid=1001, gid=1001, groups=(105,))
 class FakeConnection:
     """Says what it was given, then ends."""
 
-    def __init__(self, *messages: ControllerToExecutor, who: Who = Who.ROOT, peer: Credentials = MEMBER) -> None:
+    def __init__(
+        self, *messages: ControllerToExecutor, who: ClientCategory = ClientCategory.ROOT, peer: Credentials = MEMBER
+    ) -> None:
         self._payloads = [encode(cast(ExecutorToController, message)) for message in messages]
         self.who, self.peer = who, peer
         self.heard: list[ExecutorToController] = []
@@ -65,7 +67,7 @@ class Executor:
         self.killed: list[int] = []
         self.notes: list[Note] = []
         finder = AgentFinder(directories, path, {"HOME": "/root", "OCF_ROOT": str(path)})
-        self.questions = ToolQuestions(finder, self._begin, self.killed.append, may_change_user=may_change_user)
+        self.questions = ToolQueries(finder, self._begin, self.killed.append, may_change_user=may_change_user)
         self.clients = ExecutorClients(
             lambda message: self.happened.append(type(message).__name__),
             self._on_controller,
@@ -95,8 +97,10 @@ def test_a_controller_that_greets_again_is_the_same_controller(tmp_path: Path) -
     assert executor.happened == ["connected", "Hello", "RunOnce", "Hello", "gone"]
 
 
-@pytest.mark.parametrize("who", [Who.MEMBER, Who.OTHER])
-def test_who_only_says_that_he_is_the_controller_is_refused_and_the_true_one_stays(tmp_path: Path, who: Who) -> None:
+@pytest.mark.parametrize("who", [ClientCategory.MEMBER, ClientCategory.OTHER])
+def test_who_only_says_that_he_is_the_controller_is_refused_and_the_true_one_stays(
+    tmp_path: Path, who: ClientCategory
+) -> None:
     executor = Executor(tmp_path)
     stamp = OrderStamp(1, 1, "n1", 1)
     liar = FakeConnection(
@@ -122,7 +126,7 @@ def test_who_only_says_that_he_is_the_controller_is_refused_and_the_true_one_sta
 def test_an_agent_runs_with_the_rights_of_the_member_who_asks_and_with_ours_for_root(tmp_path: Path) -> None:
     executor = Executor(tmp_path)
     executor.serve(
-        FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000), who=Who.MEMBER),
+        FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000), who=ClientCategory.MEMBER),
         FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000)),
     )
     assert [run.user for run in executor.runs] == [MEMBER, None]
@@ -135,7 +139,7 @@ def test_a_value_in_a_file_of_roots_is_not_handed_to_the_agent_of_somebody_else(
     secret.parent.mkdir(parents=True)
     secret.write_text("hidden\n")
     ask = RunOnce(1, DUMMY, "validate-all", 1000, {"passwd": "lrm://"}, secrets_of="db")
-    executor, member = Executor(tmp_path), FakeConnection(ask, who=Who.MEMBER)
+    executor, member = Executor(tmp_path), FakeConnection(ask, who=ClientCategory.MEMBER)
     executor.serve(member, FakeConnection(ask))
     (answer,) = member.heard
     assert isinstance(answer, Ran)
@@ -146,7 +150,9 @@ def test_a_value_in_a_file_of_roots_is_not_handed_to_the_agent_of_somebody_else(
 
 def test_members_may_list_agents_and_others_may_not(tmp_path: Path) -> None:
     executor = Executor(tmp_path)
-    member, other = (FakeConnection(ListAgents(3, "ocf"), who=who) for who in (Who.MEMBER, Who.OTHER))
+    member, other = (
+        FakeConnection(ListAgents(3, "ocf"), who=who) for who in (ClientCategory.MEMBER, ClientCategory.OTHER)
+    )
     executor.serve(member, other)
     assert isinstance(member.heard[0], Agents)
     assert DUMMY in member.heard[0].names
@@ -155,7 +161,7 @@ def test_members_may_list_agents_and_others_may_not(tmp_path: Path) -> None:
 
 def test_daemons_that_cannot_change_the_user_say_what_to_do(tmp_path: Path) -> None:
     executor = Executor(tmp_path, may_change_user=False)
-    member = FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000), who=Who.MEMBER)
+    member = FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000), who=ClientCategory.MEMBER)
     executor.serve(member)
     assert executor.runs == []
     assert cast(Refused, member.heard[0]).reason.endswith("call it yourself")
@@ -164,7 +170,7 @@ def test_daemons_that_cannot_change_the_user_say_what_to_do(tmp_path: Path) -> N
 def test_one_user_has_so_many_agents_run_at_the_same_time_and_no_more(tmp_path: Path) -> None:
     executor = Executor(tmp_path)
     asked = [RunOnce(number, DUMMY, "meta-data", 1000) for number in range(OPEN_MAX + 2)]
-    member = FakeConnection(*asked, who=Who.MEMBER)
+    member = FakeConnection(*asked, who=ClientCategory.MEMBER)
     executor.serve(member)
     assert len(executor.runs) == OPEN_MAX
     assert [answer.request for answer in member.heard] == [OPEN_MAX, OPEN_MAX + 1]

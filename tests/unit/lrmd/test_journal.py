@@ -2,12 +2,12 @@
 
 import pytest
 
-from lrmd.systemd.journal import last_words
+from lrmd.systemd.journal import summarise
 
 
 def test_the_last_lines_are_told_once_each():
     printed = "Starting web\none\ntwo\n\nthree\n  three\nfour\nfive\n"
-    assert last_words(printed) == "two | three | four | five"
+    assert summarise(printed) == "two | three | four | five"
 
 
 @pytest.mark.parametrize(
@@ -20,4 +20,4 @@ def test_the_last_lines_are_told_once_each():
     ],
 )
 def test_passwords_stay_in_the_journal(line, told):
-    assert last_words(line) == told
+    assert summarise(line) == told

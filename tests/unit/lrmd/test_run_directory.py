@@ -41,8 +41,8 @@ def test_a_noted_process_that_still_runs_is_found_alive(tmp_path: Path) -> None:
     directory.load()
     with subprocess.Popen(["sleep", "30"]) as process:
         try:
-            directory.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
-            directory.note_pid(3, process.pid)
+            directory.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+            directory.record_pid(3, process.pid)
             recovered, alive = opened(tmp_path).load()
             leftover = recovered.leftovers[0]
             assert (leftover.run_id, leftover.call_id, leftover.pid, leftover.alive) == (3, 8, process.pid, True)
@@ -52,14 +52,14 @@ def test_a_noted_process_that_still_runs_is_found_alive(tmp_path: Path) -> None:
             process.kill()
     recovered, alive = opened(tmp_path).load()
     assert [each.alive for each in recovered.leftovers] == [False]
-    directory.clear_note(3)
+    directory.clear_operation(3)
     assert opened(tmp_path).load()[0].leftovers == ()
 
 
 def test_an_agent_that_was_never_let_go_is_not_alive(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     directory.load()
-    directory.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+    directory.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
     recovered, alive = opened(tmp_path).load()
     assert [(each.pid, each.alive) for each in recovered.leftovers] == [(0, False)]
     assert alive == {}
@@ -68,8 +68,8 @@ def test_an_agent_that_was_never_let_go_is_not_alive(tmp_path: Path) -> None:
 def test_another_process_with_the_same_pid_is_not_taken_for_the_agent(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     directory.load()
-    directory.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
-    directory.note_pid(3, os.getpid())
+    directory.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+    directory.record_pid(3, os.getpid())
     assert directory.is_leader_alive(3, os.getpid())
     assert not directory.is_leader_alive(3, os.getppid())
     assert not directory.is_leader_alive(4, os.getpid())
@@ -79,7 +79,7 @@ def test_what_another_life_of_the_machine_wrote_is_gone(tmp_path: Path) -> None:
     first = opened(tmp_path)
     first.load()
     first.save_order(("vip",))
-    first.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+    first.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
     (tmp_path / "run/lrmd/life").write_text("another boot\n", encoding="utf-8")
     recovered, _ = opened(tmp_path).load()
     assert recovered.active_order == ()

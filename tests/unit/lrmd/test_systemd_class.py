@@ -12,7 +12,7 @@ from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.systemd import unit_name
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in, init_script, operation
-from lrmd.systemd.states import Said, UnitState, monitored, parts_monitored, parts_started, started, stopped
+from lrmd.systemd.states import ScriptStatus, UnitState, monitored, parts_monitored, parts_started, started, stopped
 from lrmd.warm_process import program
 from ocf.agent import Exit
 from tests.unit.lrmd.process import directories_below, script
@@ -222,18 +222,18 @@ def test_what_runs_is_stopped_although_its_files_have_gone(finder: AgentFinder, 
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("case $1 in status) echo it is running; esac", Said.RUNS),
-        ("case $1 in status) exit 3; esac", Said.STOPPED),
-        ("case $1 in status) exit 4; esac", Said.NOTHING),
-        ("case $1 in status) echo it is stopped; esac", Said.NOTHING),
-        ("case $1 in start | stop) ;; *) exit 3; esac", Said.NOTHING),
-        ("test -x /nowhere || exit 0\ncase $1 in status) exit 3; esac", Said.REMOVED),
-        ("test -x /bin/sh || exit 0\ncase $1 in status) ;; *) exit 2; esac", Said.NOTHING),
+        ("case $1 in status) echo it is running; esac", ScriptStatus.RUNS),
+        ("case $1 in status) exit 3; esac", ScriptStatus.STOPPED),
+        ("case $1 in status) exit 4; esac", ScriptStatus.NOTHING),
+        ("case $1 in status) echo it is stopped; esac", ScriptStatus.NOTHING),
+        ("case $1 in start | stop) ;; *) exit 3; esac", ScriptStatus.NOTHING),
+        ("test -x /nowhere || exit 0\ncase $1 in status) exit 3; esac", ScriptStatus.REMOVED),
+        ("test -x /bin/sh || exit 0\ncase $1 in status) ;; *) exit 2; esac", ScriptStatus.NOTHING),
     ],
 )
-def test_only_what_a_script_says_plainly_counts(tmp_path: Path, text: str, said: Said) -> None:
+def test_only_what_a_script_says_plainly_counts(tmp_path: Path, text: str, said: ScriptStatus) -> None:
     script(tmp_path / "web", text)
-    assert init_script.ask(str(tmp_path / "web"), is_masked=False) is said
+    assert init_script.query_status(str(tmp_path / "web"), is_masked=False) is said
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,7 @@ def test_operations_run_as_root_after_an_unprivileged_query(tmp_path: Path, quer
             operation = Operation("r", AgentName("ocf", "pacekeeper", "Dummy"), action, 0, 20_000, parameters)
             processes.spawn(run_id, Launch(("Dummy", action), ocf_environment(operation), "ocf.Dummy"), user=user)
             end = await asyncio.wait_for(ends.get(), 120)
-            processes.over(run_id, signalled=False)
+            processes.release_run(run_id, signalled=False)
             return end
 
         processes.start_worker()

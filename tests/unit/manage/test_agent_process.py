@@ -11,7 +11,7 @@ import pytest
 
 from lrmd.messages import AgentName, Operation, OperationStatus
 from manage.agents import agent_process
-from manage.agents.agent_process import ask_agent
+from manage.agents.agent_process import run_agent_locally
 
 SLEEPER = """#!/bin/sh
 sleep 99 &
@@ -36,7 +36,7 @@ def test_an_agent_that_takes_too_long_is_ended_with_its_children(root: Path) -> 
     file = root / "child"
     agent = AgentName("ocf", "test", "Sleeper")
     for limit_ms in (500, 5000, 50_000):  # a slow machine may need more to begin at all
-        answered = ask_agent(Operation("x", agent, "validate-all", 0, limit_ms, {"file": str(file)}))
+        answered = run_agent_locally(Operation("x", agent, "validate-all", 0, limit_ms, {"file": str(file)}))
         assert answered.status == OperationStatus.TIMEOUT
         assert answered.reason == f"it did not end within {limit_ms} ms"
         if file.exists() and file.read_text():
@@ -51,13 +51,13 @@ def test_an_agent_that_takes_too_long_is_ended_with_its_children(root: Path) -> 
 
 
 def test_an_agent_that_is_not_there_is_told_as_the_executor_would(root: Path) -> None:
-    answered = ask_agent(Operation("x", AgentName("ocf", "test", "Nobody"), "validate-all", 0, 500, {}))
+    answered = run_agent_locally(Operation("x", AgentName("ocf", "test", "Nobody"), "validate-all", 0, 500, {}))
     assert answered.code
     assert "Nobody" in answered.reason
 
 
 def test_an_agent_has_ended_though_its_daemon_keeps_the_output_open(root: Path) -> None:
     (root / "resource.d/test/Sleeper").write_text('#!/bin/sh\nsleep 99 &\necho $!\necho "mode $(cat)" >/dev/stderr\n')
-    ran = ask_agent(Operation("x", AgentName("ocf", "test", "Sleeper"), "start", 0, 60_000, {}))
+    ran = run_agent_locally(Operation("x", AgentName("ocf", "test", "Sleeper"), "start", 0, 60_000, {}))
     os.kill(int(ran.out), 9)
     assert (ran.code, ran.status, ran.err) == (0, OperationStatus.DONE, "mode \n")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from manage.actions.asking_devices import FencingTest, too_slow
+from manage.actions.asking_devices import FencingTest, slow_device_warnings
 from manage.configuration.working_copy import WorkingCopy
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import DEVICE, cib
@@ -16,5 +16,7 @@ def test_a_device_that_is_too_slow_for_a_reset_is_named_with_the_time_that_mends
     own = f'<nvpair id="t" name="pcmk_reboot_timeout" value="{given}"/>' * bool(given)
     text = cib(stonith=True).replace("</instance_attributes>", f"{own}</instance_attributes>")
     answer = DeviceAnswer(device=DEVICE, target="n2", ok=True, text="on", took_ms=took_ms)
-    said = too_slow(FencingTest({"n1": (answer,)}, {}, [], [], []), WorkingCopy.from_bytes(text.encode()).document)
+    said = slow_device_warnings(
+        FencingTest({"n1": (answer,)}, {}, [], [], []), WorkingCopy.from_bytes(text.encode()).document
+    )
     assert [sentence.partition(f"'crm resource param {DEVICE} set ")[2] for sentence in said] == remedies

@@ -13,8 +13,8 @@ from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident, Outage, Step
 from manage.drill.forecast import Fate, Loss
 from manage.drill.real import clients, conduct, report
-from manage.drill.real.course import CALM_MS, SYNC_MS, Act, Course
-from manage.drill.real.machine import WayBack
+from manage.drill.real.course import SETTLE_MS, SYNC_MS, Act, DrillStateMachine
+from manage.drill.real.machine import RejoinPlan
 from manage.drill.real.readiness import Readiness
 from manage.drill.real.replication_watch import ReplicationWatch
 from manage.replication.replicas import Replica, Sync
@@ -33,11 +33,11 @@ OUTAGE = Incident(["n2"], [Step(1500, "drill")], [Outage("a", -30_000, 2000, 300
 def plan(*fates, mark=MARK):
     service = Service("a", "runs", True, "", ("a",), (ServicePart("a", ("n1",), False, True, 0),))
     ready = Readiness(Loss("node", (), "well", fates), (service,), (), (), ())
-    return report.Plan(mark, "", "", ready, WayBack(""), clients.Questions((), {}), ())
+    return report.Plan(mark, "", "", ready, RejoinPlan(""), clients.ProbePlan((), {}), ())
 
 
 def moved(planned, incidents, answers=(), there=THERE):
-    course = Course(MARK, 0, 0)
+    course = DrillStateMachine(MARK, 0, 0)
     play(course, HERE, there, there, HERE, HERE, replace(HERE, has_mark=False))
     return report.report(planned, course, answers, incidents, "", 9000)
 
@@ -54,28 +54,28 @@ def moved(planned, incidents, answers=(), there=THERE):
     ],
 )
 def test_only_the_fencing_that_a_reset_requests_is_planned(kind, fencing, troubles):
-    course = Course(replace(MARK, kind=kind), 0, 0)
+    course = DrillStateMachine(replace(MARK, kind=kind), 0, 0)
     acts = play(course, HERE, *(replace(each, fencings=(fencing,)) for each in (GONE, GONE, HERE, HERE)))
     assert (course.troubles, acts[-1]) == (troubles, [Act.ERASE])
 
 
 @pytest.mark.parametrize("refusal", [None, "n1 was not reset"])
 def test_a_node_that_disappears_is_no_proof_of_a_reset(refusal):
-    course = Course(replace(MARK, kind="reset"), 0, 0)
+    course = DrillStateMachine(replace(MARK, kind="reset"), 0, 0)
     play(course, HERE, replace(GONE, refusal=None), replace(GONE, refusal=refusal))
     assert course.troubles == [refusal or "n1 left the cluster, but its reset was not confirmed"]
 
 
 def test_a_second_departure_fails_the_drill():
-    course = Course(replace(MARK, kind="reset"), 0, 0)
+    course = DrillStateMachine(replace(MARK, kind="reset"), 0, 0)
     play(course, HERE, GONE, GONE, HERE, replace(GONE, is_held=False), HERE, HERE)
     assert course.troubles == ["n1 left the cluster again after its return"]
 
 
 def test_the_drill_waits_for_replicas_and_fails_if_they_do_not_catch_up():
-    course, behind = Course(MARK, 0, 0), replace(THERE, unsynced=("db on n3",))
+    course, behind = DrillStateMachine(MARK, 0, 0), replace(THERE, unsynced=("db on n3",))
     assert play(course, behind, behind, behind) == [[], [], []]
-    assert course.step(behind, CALM_MS + SYNC_MS) == [Act.RELEASE]
+    assert course.step(behind, SETTLE_MS + SYNC_MS) == [Act.RELEASE]
     assert course.troubles == ["not in sync without n1: db on n3"]
 
 
@@ -109,15 +109,17 @@ def test_a_replica_on_another_host_is_a_deviation():
 
 
 def test_the_report_gives_one_duration_for_an_outage():
-    answers = clients.Answers(clients.Question("a", "192.0.2.1", 80), 0, 9, [Outage("a", 1900, 2000, 3500, 3600)])
+    answers = clients.ProbeResults(
+        clients.ClientProbe("a", "192.0.2.1", 80), 0, 9, [Outage("a", 1900, 2000, 3500, 3600)]
+    )
     text = "\n".join(report.lines(moved(plan(MOVES), [OUTAGE], [answers])))
     assert text.count("1.5 to 1.7 s") == text.count(" to ") == 2
 
 
 @pytest.mark.parametrize(("alternatives", "back_at"), [(("192.0.2.2",), 3600), ((), 2200)])
 def test_an_open_port_does_not_hide_the_downtime_that_the_cluster_recorded(alternatives, back_at):
-    question = clients.Question("a", "192.0.2.1", 80, alternatives=alternatives)
-    answers = clients.Answers(question, 0, 9, [Outage("a", 1900, back_at=back_at)])
+    question = clients.ClientProbe("a", "192.0.2.1", 80, alternatives=alternatives)
+    answers = clients.ProbeResults(question, 0, 9, [Outage("a", 1900, back_at=back_at)])
     assert "1.0 to 2.5 s" in "\n".join(report.lines(moved(plan(MOVES), [OUTAGE], [answers])))
 
 
@@ -135,6 +137,6 @@ def test_incidents_dated_in_the_future_by_a_wrong_clock_are_not_the_drills(monke
 
 def test_a_bundle_answers_while_any_replica_does():
     with socket.create_server(("127.0.0.1", 0)) as server:
-        question = clients.Question("shop", "127.0.0.2", server.getsockname()[1], alternatives=("127.0.0.1",))
-        assert clients.ask(question) == ""
-        assert clients.ask(replace(question, alternatives=("127.0.0.3",))) == "connection refused"
+        question = clients.ClientProbe("shop", "127.0.0.2", server.getsockname()[1], alternatives=("127.0.0.1",))
+        assert clients.run_probe(question) == ""
+        assert clients.run_probe(replace(question, alternatives=("127.0.0.3",))) == "connection refused"

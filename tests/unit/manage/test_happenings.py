@@ -8,18 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from crmd.asker import Asker
+from crmd.asker import Requester
 from crmd.messages import Done, Failed
-from crmd.serving.audit import Deed, ended
+from crmd.serving.audit import RequestSummary, ended
 from ipc.exit_codes import NO_PERMISSION
 from ipc.note import Note, render
-from manage.history.kept_file import KeptFile, kept_at
+from manage.history.kept_file import StoredFile, stored_file_at
 from manage.history.log_entry import LogEntry, read_entry
 from manage.history.log_files import with_rotated
-from manage.history.log_window import newest
-from manage.history.narration import tell
-from manage.history.timeline import Happening, joined
-from manage.history.transition_words import Orders
+from manage.history.log_window import read_window
+from manage.history.narration import build_timeline
+from manage.history.timeline import Happening, merge_timelines
+from manage.history.transition_words import TransitionActions
 from pengine.local_zone import local_zone
 from tests.unit.crmsh.past import BEGAN
 
@@ -43,10 +43,10 @@ UTC = local_zone("UTC")
     ],
 )  # fmt: skip
 def test_orders_are_told_as_deeds(orders: str, words: str) -> None:
-    told = Orders()
+    told = TransitionActions()
     for order in orders.split("|"):
-        told.take(entry(0, Note("notice", "order", order)))
-    assert told.words() == words
+        told.record(entry(0, Note("notice", "order", order)))
+    assert told.summary() == words
 
 
 def entry(second: float, note: Note, node: str = "n1") -> LogEntry:
@@ -63,10 +63,10 @@ def test_a_transition_ends_where_its_end_is_though_that_comes_later() -> None:
                       {"transition": 7, "unfinished": 2})),
         entry(4, Note("notice", "order", "too_late_start_0 on n1", {"transition": 7})),
     ]  # fmt: skip
-    (one,) = tell("n1", begun, lambda: later)
+    (one,) = build_timeline("n1", begun, lambda: later)
     assert (one.text, one.duration_s, one.level) == ("Started web on n1", 3, "risk")
     assert one.outcome == "aborted: why (not), 2 actions were not done"
-    assert tell("n1", begun, lambda: ())[0].outcome == "its end is not in the log"
+    assert build_timeline("n1", begun, lambda: ())[0].outcome == "its end is not in the log"
 
 
 def test_nodes_that_tell_of_the_same_are_heard_once() -> None:
@@ -74,23 +74,23 @@ def test_nodes_that_tell_of_the_same_are_heard_once() -> None:
         Happening(second, "node", "n3 was lost", "wrong", (name,))
         for second, name in ((5, "n1"), (6, "n2"), (60, "n1"))
     ]
-    found = joined([lost[:1], lost[1:2], lost[2:]])
+    found = merge_timelines([lost[:1], lost[1:2], lost[2:]])
     assert [(one.at, one.told_by) for one in found] == [(5, ("n1", "n2")), (60, ("n1",))]
 
 
-BOB = Asker("root", 0, "console", 7, acts_for="bob")
+BOB = Requester("root", 0, "console", 7, acts_for="bob")
 FENCED = {"target": "n2", "action": "off", "device": "ipmi", "by": "n1"}
 
 
 @pytest.mark.parametrize(
     ("note", "kind", "text", "level", "user"),
     [
-        (ended(Deed("clean up failures of web on all nodes"), Done(0), BOB, "n1", lasting=True),
+        (ended(RequestSummary("clean up failures of web on all nodes"), Done(0), BOB, "n1", lasting=True),
          "change", "Clean up failures of web on all nodes", "", "bob"),
         (Note("notice", "tool.changed", "done for crm.7 (bob on n1): change the CIB: create primitive web, "
               "delete rsc_order[@id='o']", {"user": "bob"}),
          "change", "New: primitive web, removed rsc_order o", "", "bob"),
-        (ended(Deed("change the CIB: create primitive web"), Failed(0, NO_PERMISSION, "the lists"), BOB, "n1",
+        (ended(RequestSummary("change the CIB: create primitive web"), Failed(0, NO_PERMISSION, "the lists"), BOB, "n1",
                lasting=True),
          "change", "Refused: change the CIB: create primitive web: the lists", "risk", "bob"),
         (Note("notice", "fence.done", "n2 was fenced", FENCED), "fencing", "n2 was fenced by ipmi from n1", "risk", ""),
@@ -103,7 +103,7 @@ FENCED = {"target": "n2", "action": "off", "device": "ipmi", "by": "n1"}
 def test_deeds_failures_and_fencing_are_told_with_who_and_how(
     note: Note, kind: str, text: str, level: str, user: str
 ) -> None:
-    (one,) = tell("n1", [entry(0, note)], lambda: ())
+    (one,) = build_timeline("n1", [entry(0, note)], lambda: ())
     assert (one.kind, one.text, one.level, one.user) == (kind, text, level, user)
 
 
@@ -140,8 +140,8 @@ def test_of_a_long_log_only_the_newest_part_of_the_time_is_read(tmp_path: Path) 
     log.write_text(lines(0, 7200))
     os.utime(log, (BEGAN + 7200, BEGAN + 7200))
     counted = Counted(log)
-    file = KeptFile("ha-log", log.stat().st_size, log.stat().st_mtime, lambda: counted)  # type: ignore[arg-type, return-value]
-    found = newest([file], "n1", BEGAN, BEGAN + 3600, UTC, most=100_000)
+    file = StoredFile("ha-log", log.stat().st_size, log.stat().st_mtime, lambda: counted)  # type: ignore[arg-type, return-value]
+    found = read_window([file], "n1", BEGAN, BEGAN + 3600, UTC, most=100_000)
     assert found.entries[-1].at == BEGAN + 3599
     assert found.since == found.entries[0].at > BEGAN + 3400
     assert counted.count < 400_000 < log.stat().st_size
@@ -153,8 +153,8 @@ def test_rotated_logs_belong_to_it_packed_or_not(tmp_path: Path) -> None:
     (tmp_path / "ha-log.2.gz").write_bytes(gzip.compress(lines(0, 100).encode()))
     for name, last in (("ha-log", 300), ("ha-log.1", 200), ("ha-log.2.gz", 100)):
         os.utime(tmp_path / name, (BEGAN + last, BEGAN + last))
-    files = [kept_at(path) for path in with_rotated(tmp_path / "ha-log")]
-    found = newest(files, "n1", BEGAN + 50, BEGAN + 250, UTC)
+    files = [stored_file_at(path) for path in with_rotated(tmp_path / "ha-log")]
+    found = read_window(files, "n1", BEGAN + 50, BEGAN + 250, UTC)
     assert [one.at - BEGAN for one in found.entries] == list(range(50, 250))
     assert (found.since, found.begins) == (BEGAN + 50, None)
-    assert newest(files, "n1", BEGAN - 500, BEGAN + 250, UTC).begins == BEGAN
+    assert read_window(files, "n1", BEGAN - 500, BEGAN + 250, UTC).begins == BEGAN

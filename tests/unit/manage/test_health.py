@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
-from manage.configuration.plan import standstills_of
+from manage.configuration.plan import inactive_reasons_of
 from manage.status.finding import REMEMBERED_S, WELL, WRONG, Finding
 from manage.status.health import findings
-from manage.status.live_parts import LiveParts
+from manage.status.live_parts import ControllerStatus
 from manage.status.model import FencingView
 from manage.status.not_running import names_to_explain
 from manage.status.reader import read_status
@@ -62,7 +62,7 @@ def told(document: str, *fencings: FencingView, without: str = WELL) -> list[str
     data = document.encode()
     status = read_status(data)
     status.fencing = list(fencings)
-    found = findings(status, [], [], why=standstills_of(data, names_to_explain(status)))
+    found = findings(status, [], [], why=inactive_reasons_of(data, names_to_explain(status)))
     return [f"{each.level}: {each.text}: {command(each)}" for each in found if each.level != without]
 
 
@@ -131,14 +131,14 @@ def test_what_is_waited_for_is_told_with_what_can_t_start_before() -> None:
     data = TWO_NODES.encode()
     status = read_status(data)
     status.activity = ["alpha: stopping vip (20 s, at most 1 min)"]
-    found = findings(status, [], [], why=standstills_of(data, names_to_explain(status)))
+    found = findings(status, [], [], why=inactive_reasons_of(data, names_to_explain(status)))
     (line,) = [each.text for each in found if each.text.startswith("db ")]
     assert line == "db runs nowhere: it is to be started on alpha; first: alpha: stopping vip (20 s, at most 1 min)"
 
 
 def test_a_cluster_that_has_no_dc_yet_has_not_lost_all_its_nodes() -> None:
     status = read_status(STATE.format(up="false", crmd="offline", join="down").encode())
-    LiveParts(["Waiting for the controller of alpha."], []).complete(status)
+    ControllerStatus(["Waiting for the controller of alpha."], []).merge_into(status)
     sentences = [each.text for each in findings(status, [], [])]
     assert sentences[0] == "there is no DC: nothing is decided, and what runs is not known yet"
     assert "Waiting for the controller of alpha." in sentences

@@ -14,8 +14,8 @@ from cib.tree.xml import to_line
 from manage.configuration.plan import destinations_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importing.formats import propose
-from manage.importing.placing import place
-from manage.importing.proposal import NotImported, Source, account_of
+from manage.importing.placing import apply_proposal
+from manage.importing.proposal import NotImported, Source, format_preview_notes
 from tests.manual import block
 from tests.unit.crmsh.shell import run
 from tests.unit.crmsh.simulated import new_lab
@@ -62,9 +62,9 @@ class Imported:
     def __init__(self, text, document=None):
         self.copy = WorkingCopy.from_bytes((document or cib()).encode())
         proposal = propose([Source("f", text if isinstance(text, bytes) else text.encode())], self.copy)
-        place(self.copy, proposal)
+        apply_proposal(self.copy, proposal)
         self.lines = proposal.lines
-        self.said = re.sub(r"\n#     ", " ", account_of(proposal))
+        self.said = re.sub(r"\n#     ", " ", format_preview_notes(proposal))
 
     def line(self, identifier):
         return next(line for line in self.lines if line.split()[1] == identifier)

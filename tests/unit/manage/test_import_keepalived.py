@@ -14,7 +14,7 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.importing import placing
 from manage.importing.formats import propose
 from manage.importing.keepalived.lines import Reader
-from manage.importing.proposal import NotImported, Proposal, Requirement, Source, Verdict, account_of
+from manage.importing.proposal import NotImported, Proposal, Requirement, Source, Verdict, format_preview_notes
 from tests.unit.crmsh.shell import run
 
 
@@ -43,7 +43,7 @@ def imported(*texts: str | bytes, nodes=("n1", "n2")) -> tuple[Proposal, Working
     copy = WorkingCopy.from_bytes(cib(nodes).encode())
     files = [text.encode() if isinstance(text, str) else text for text in texts]
     proposal = propose([Source(f"{node}.conf", data) for node, data in zip(nodes, files, strict=False)], copy)
-    placing.place(copy, proposal)
+    placing.apply_proposal(copy, proposal)
     return proposal, copy
 
 
@@ -286,7 +286,7 @@ def test_a_script_that_hands_over_by_stopping_keepalived_is_found_on_the_node(tm
     own = [
         Requirement("localhost", each.test, each.otherwise) for each in proposal.requirements if "a check" in each.test
     ]
-    assert ["stops or starts keepalived" in text for text in placing.unmet(own)] == [True] * stops
+    assert ["stops or starts keepalived" in text for text in placing.unmet_requirements(own)] == [True] * stops
 
 
 CALLERS = {
@@ -303,7 +303,7 @@ def test_whatever_calls_a_script_that_ends_keepalived_it_is_found(tmp_path, call
     (tmp_path / "down.sh").write_text("pkill keepalived\n")
     proposal, _ = imported(CALLERS[caller](f"/bin/sh {tmp_path}/down.sh"))
     own = {Requirement("localhost", each.test, each.otherwise) for each in proposal.requirements if ".sh" in each.test}
-    assert ["down.sh stops or starts keepalived" in text for text in placing.unmet(list(own))] == [True]
+    assert ["down.sh stops or starts keepalived" in text for text in placing.unmet_requirements(list(own))] == [True]
     with pytest.raises(NotImported, match=r"n1.conf:\d+: this command stops or starts keepalived"):
         imported(CALLERS[caller]("/bin/sh -c 'pidof nginx || systemctl stop keepalived'"))
 
@@ -404,7 +404,7 @@ def test_virtual_servers_go_with_their_addresses_and_the_others_run_everywhere()
         False,
         False,
     )
-    assert "hush" not in account_of(proposal)
+    assert "hush" not in format_preview_notes(proposal)
     containers = {each.id: each.container for each in resources(copy.document) if each.type == "ipvs"}
     assert containers == {"web-servers": "web", "virtual-servers": "cl-virtual-servers"}
 
@@ -470,7 +470,7 @@ def test_preferences_are_counted_by_family_and_with_those_of_static_rules():
 def test_a_program_is_looked_for_in_the_path_even_where_the_shell_has_its_own(command, lacks):
     wanted = imported(CALLERS["check"](command))[0].requirements
     own = {Requirement("localhost", each.test, each.otherwise) for each in wanted if "no program" in each.otherwise}
-    assert len(placing.unmet(list(own))) == lacks
+    assert len(placing.unmet_requirements(list(own))) == lacks
 
 
 def test_no_other_check_is_lost_for_the_word_keepalived_in_it():
@@ -679,6 +679,6 @@ def test_pending_changes_are_neither_committed_nor_dropped(files):
 
 
 def test_the_preview_shows_what_sudo_is_to_allow_and_no_password() -> None:
-    preview = account_of(imported(instance('notify_master "/bin/tell passwd=hidden"'))[0])
+    preview = format_preview_notes(imported(instance('notify_master "/bin/tell passwd=hidden"'))[0])
     assert 'hacluster ALL = (root) NOPASSWD: /etc/keepalived/notify-web ""' in preview
     assert "hidden" not in preview

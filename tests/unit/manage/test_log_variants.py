@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 import pytest
 
 from manage.ground.failure import Failure
-from manage.history.kept_file import kept_at
+from manage.history.kept_file import stored_file_at
 from manage.history.log_files import entries_between
-from manage.history.log_window import last_written, newest
+from manage.history.log_window import last_written, read_window
 
 START, COUNT = 1_700_000_000, 4000
 LINES = [
@@ -39,7 +39,7 @@ def test_both_readers_find_every_event(variant, name, first, tmp_path):
 
     assert [each.line for each in entries] == LINES[first:]
     assert [each.fields["peer"] for each in entries] == [f"n{each}" for each in range(first, COUNT)]
-    assert newest([kept_at(path)], "n1", *period, UTC).entries == entries
+    assert read_window([stored_file_at(path)], "n1", *period, UTC).entries == entries
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
@@ -47,11 +47,11 @@ def test_the_end_of_a_long_log_is_found(variant, tmp_path):
     path = tmp_path / "ha-log"
     path.write_bytes(VARIANTS[variant].encode())
 
-    window = newest([kept_at(path)], "n1", START, START + COUNT, UTC, most=10_000)
+    window = read_window([stored_file_at(path)], "n1", START, START + COUNT, UTC, most=10_000)
 
     assert START < window.since < START + COUNT
     assert [each.line for each in window.entries] == LINES[int(window.since) - START :]
-    assert last_written(kept_at(path), UTC) == START + COUNT - 1
+    assert last_written(stored_file_at(path), UTC) == START + COUNT - 1
 
 
 def test_utf16_is_rejected_with_its_cause(tmp_path):
@@ -60,4 +60,4 @@ def test_utf16_is_rejected_with_its_cause(tmp_path):
     with pytest.raises(Failure, match="ha-log: it is encoded in UTF-16"):
         list(entries_between(path, "n1", START, START + COUNT, UTC))
     with pytest.raises(Failure, match="ha-log: it is encoded in UTF-16"):
-        newest([kept_at(path)], "n1", START, START + COUNT, UTC)
+        read_window([stored_file_at(path)], "n1", START, START + COUNT, UTC)

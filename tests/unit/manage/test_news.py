@@ -7,7 +7,7 @@ import pytest
 from cib.document import Document
 from cib.patchset import diff
 from manage.status.news import News
-from manage.status.recent_news import LASTS_S, RecentNews
+from manage.status.recent_news import LASTS_S, RecentEvents
 from tests.unit.console.clusters import SICK, WELL
 
 WEB = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"'
@@ -22,9 +22,9 @@ def patch_to(document: str) -> tuple[bytes, Document]:
 
 
 def told(document: str) -> list[News]:
-    recent = RecentNews()
+    recent = RecentEvents()
     patch, recent.names = patch_to(document)
-    recent.take(patch, 7)
+    recent.record_patch(patch, 7)
     return recent.since(0)
 
 
@@ -82,12 +82,12 @@ def test_a_node_that_is_lost_is_another_thing_than_one_that_has_left() -> None:
 
 
 def test_news_go_on_where_a_reader_was_and_are_old_after_a_while() -> None:
-    recent = RecentNews()
+    recent = RecentEvents()
     patch, recent.names = patch_to(SICK)
-    recent.take(patch, 7)
+    recent.record_patch(patch, 7)
     seen = recent.count
-    recent.take(patch, 8)
-    recent.take(b"<diff", 9)
+    recent.record_patch(patch, 8)
+    recent.record_patch(b"<diff", 9)
     assert [each.at for each in recent.since(seen)] == [8, 8]
     assert [each.at for each in recent.latest(8)] == [8, 8, 7, 7]
     assert recent.latest(8 + LASTS_S) == ()

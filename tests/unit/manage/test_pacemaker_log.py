@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from manage.history.log_entry import read_entry
-from manage.history.narration import tell
+from manage.history.narration import build_timeline
 
 FAILED = "Result of start operation for web on n2: error (no disk) | graph action confirmed"
 
@@ -22,5 +22,5 @@ FAILED = "Result of start operation for web on n2: error (no disk) | graph actio
 def test_a_failure_is_told_with_its_resource(line: str) -> None:
     entry = read_entry(5, "n2", line)
     assert (entry.process, entry.level, entry.text) == ("pacemaker-controld", "error", FAILED)
-    (one,) = tell("n2", [entry], lambda: ())
+    (one,) = build_timeline("n2", [entry], lambda: ())
     assert (one.kind, one.level, one.resources, one.nodes) == ("failure", "wrong", ("web",), ("n2",))

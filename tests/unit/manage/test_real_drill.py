@@ -12,15 +12,15 @@ from cib.errors import CibError
 from cib.settings import set_node_attribute
 from cib.status import set_transient_attribute
 from crmd import drill_mark
-from crmd.dc.drill_watch import DrillSeen, DrillWatch, Undo
+from crmd.dc.drill_watch import DrillObservation, DrillWatch, Undo
 from crmd.drill_mark import RETURN_MS, SILENCE_MS, DrillMark
 from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import ABILITIES
 from manage.actions.asking_devices import FencingTest
 from manage.drill.evidence import Evidence
 from manage.drill.real import clients, report
-from manage.drill.real.course import CALM_MS, PATIENCE_MS, Act, Course, Sight
-from manage.drill.real.machine import WayBack
+from manage.drill.real.course import PATIENCE_MS, SETTLE_MS, Act, DrillStateMachine, Observation
+from manage.drill.real.machine import RejoinPlan
 from manage.drill.real.readiness import is_recent, readiness, unsupported
 from manage.drill.votes import Votes
 from pengine.explain.service_values import Service, ServicePart
@@ -150,28 +150,28 @@ def test_answers_of_devices_hold_for_an_hour_and_for_those_that_were_asked():
     assert not is_recent(checks, ["n1"], ["pdu", "ipmi"], 1000)
 
 
-HERE, THERE = Sight(places={"a": ("n1",)}), Sight(is_held=True, places={"a": ("n2",)})
+HERE, THERE = Observation(places={"a": ("n1",)}), Observation(is_held=True, places={"a": ("n2",)})
 GONE = replace(THERE, is_member=False, is_online=False, refusal="")
 
 
 def play(course, *sights, at=0):
-    return [course.step(sight, at + CALM_MS * number) for number, sight in enumerate(sights, 1)]
+    return [course.step(sight, at + SETTLE_MS * number) for number, sight in enumerate(sights, 1)]
 
 
 def test_a_move_goes_out_and_back_and_is_reported_beside_what_was_foretold(document):
-    course, elsewhere = Course(MARK, 0, 0), replace(THERE, places={"a": ("n3",)})
+    course, elsewhere = DrillStateMachine(MARK, 0, 0), replace(THERE, places={"a": ("n3",)})
     acts = play(course, HERE, elsewhere, elsewhere, HERE, HERE, replace(HERE, has_mark=False))
     assert acts == [[Act.HOLD], [], [Act.RELEASE], [], [Act.ERASE], []]
     assert (course.is_over, course.is_undone, course.troubles) == (True, True, [])
     ready = readiness(document, STATE, Evidence(), GOOD, MARK)
-    plan = report.Plan(MARK, "shop", "0.1.2", ready, WayBack(""), clients.Questions((), {"a": "why"}), ())
+    plan = report.Plan(MARK, "shop", "0.1.2", ready, RejoinPlan(""), clients.ProbePlan((), {"a": "why"}), ())
     text = "\n".join(report.lines(report.report(plan, course, [], [], "", 9000)))
     assert text.startswith("Drill --move n1: passed, but not as foretold\n  a came up on n3, not on n2\n")
     assert "Not asked as a client does:\n  a: why" in text
 
 
 def test_a_node_is_reset_once_and_started_over_ssh():
-    course, free = Course(replace(MARK, kind="reset", by_ssh=True), 0, 0), replace(GONE, is_held=False)
+    course, free = DrillStateMachine(replace(MARK, kind="reset", by_ssh=True), 0, 0), replace(GONE, is_held=False)
     acts = play(course, HERE, HERE, free, GONE, GONE, free, HERE, HERE)
     assert acts == [[Act.RESET], [], [Act.HOLD], [], [Act.RELEASE, Act.START], [], [], [Act.ERASE]]
     assert course.troubles == []
@@ -179,39 +179,39 @@ def test_a_node_is_reset_once_and_started_over_ssh():
 
 @pytest.mark.parametrize("sight", [replace(HERE, has_mark=False), replace(HERE, missing=("n3",))])
 def test_no_node_is_reset_without_the_mark_or_with_another_one_missing(sight):
-    course = Course(replace(MARK, kind="reset"), 0, 0)
+    course = DrillStateMachine(replace(MARK, kind="reset"), 0, 0)
     assert not any(Act.RESET in acts for acts in play(course, sight, HERE, HERE))
     assert course.troubles
 
 
 def test_a_reset_that_is_refused_ends_it():
-    course, refused = Course(replace(MARK, kind="reset"), 0, 0), replace(HERE, refusal="n1 was not reset")
+    course, refused = DrillStateMachine(replace(MARK, kind="reset"), 0, 0), replace(HERE, refusal="n1 was not reset")
     assert play(course, HERE, refused, refused)[-1] == [Act.ERASE]
     assert course.troubles == ["n1 was not reset"]
 
 
 def test_what_does_not_answer_is_waited_for_and_what_has_failed_is_not():
-    course, silent = Course(MARK, 0, 0), replace(THERE, silent=("10.0.0.5 port 80",))
+    course, silent = DrillStateMachine(MARK, 0, 0), replace(THERE, silent=("10.0.0.5 port 80",))
     assert play(course, silent, silent, silent) == [[], [], []]
-    assert course.step(silent, CALM_MS + PATIENCE_MS) == [Act.RELEASE]
+    assert course.step(silent, SETTLE_MS + PATIENCE_MS) == [Act.RELEASE]
     assert course.troubles == ["no answer without n1: 10.0.0.5 port 80"]
     failed = replace(THERE, places={"a": ()}, mishaps=("start of a failed",))
-    assert play(Course(MARK, 0, 0), failed, failed)[-1] == [Act.RELEASE]
+    assert play(DrillStateMachine(MARK, 0, 0), failed, failed)[-1] == [Act.RELEASE]
 
 
 def test_a_node_that_stays_away_is_not_waited_for_without_end():
-    course = Course(replace(MARK, kind="stop"), 0, 0)
+    course = DrillStateMachine(replace(MARK, kind="stop"), 0, 0)
     play(course, HERE, GONE, GONE)
     assert course.step(replace(GONE, is_held=False), 10_000 + RETURN_MS) == [Act.ERASE]
     assert course.troubles == ["n1 did not come back within 15 min"]
 
 
 def undone(watch, seen, now):
-    return [each for each in watch.look(seen, now) if isinstance(each, Undo)]
+    return [each for each in watch.check(seen, now) if isinstance(each, Undo)]
 
 
 def test_the_dc_takes_back_only_a_drill_whose_command_is_silent():
-    watch, seen = DrillWatch(), DrillSeen(MARK, "", True, True, False, 0)
+    watch, seen = DrillWatch(), DrillObservation(MARK, "", True, True, False, 0)
     for at in range(0, 5 * SILENCE_MS, SILENCE_MS - 1):
         assert undone(watch, replace(seen, alive=str(at)), at) == []
     assert undone(watch, seen, at + SILENCE_MS) == [Undo.ERASE]
@@ -219,7 +219,7 @@ def test_the_dc_takes_back_only_a_drill_whose_command_is_silent():
 
 
 def test_the_dc_sees_to_the_return_of_a_node_that_was_reset():
-    watch, away = DrillWatch(), DrillSeen(replace(MARK, kind="reset", by_ssh=True), "", True, False, False, 0)
+    watch, away = DrillWatch(), DrillObservation(replace(MARK, kind="reset", by_ssh=True), "", True, False, False, 0)
     assert undone(watch, away, 0) == []
     assert undone(watch, replace(away, is_member=True, is_going=True, is_held=False), SILENCE_MS) == []
     assert undone(watch, away, SILENCE_MS + 1) == [Undo.RELEASE, Undo.START]
@@ -247,7 +247,7 @@ def test_what_is_asked_follows_from_parameters_and_the_rest_is_named():
         Service(each[0], "runs", True, "", each, tuple(ServicePart(name, (), False, True, 0) for name in each))
         for each in made
     ]
-    found = clients.questions(Document.from_bytes(configured.encode()), services, ["mail=swaks", "A=b true"])
+    found = clients.plan_probes(Document.from_bytes(configured.encode()), services, ["mail=swaks", "A=b true"])
     assert [(each.service, each.text) for each in found.asked] == [
         ("mail", "swaks"),
         ("", "A=b true"),
@@ -261,14 +261,16 @@ def test_what_is_asked_follows_from_parameters_and_the_rest_is_named():
 def test_what_does_not_answer_before_is_not_asked():
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        good, bad = (clients.Question(name, *each.getsockname()) for name, each in (("a", server), ("b", closed)))
-        left, wrong = clients.tried(clients.Questions((good, bad, clients.Question("", command="exit 3")), {}))
-    assert left == clients.Questions((good,), {"b": f"{bad.text} did not answer before the drill (connection refused)"})
+        good, bad = (clients.ClientProbe(name, *each.getsockname()) for name, each in (("a", server), ("b", closed)))
+        left, wrong = clients.verify_probes(
+            clients.ProbePlan((good, bad, clients.ClientProbe("", command="exit 3")), {})
+        )
+    assert left == clients.ProbePlan((good,), {"b": f"{bad.text} did not answer before the drill (connection refused)"})
     assert wrong == ["'exit 3' fails already (exit code 3)"]
 
 
 def test_a_gap_has_two_bounds():
-    answers = clients.Answers(clients.Question("a", "192.0.2.1", 80), 0)
+    answers = clients.ProbeResults(clients.ClientProbe("a", "192.0.2.1", 80), 0)
     for began, ended, is_good in ((100, 110, True), (400, 500, False), (900, 950, False), (1200, 1210, True)):
-        answers.take(began, ended, is_good=is_good)
+        answers.record(began, ended, is_good=is_good)
     assert [each.bounds(0, 9999) for each in answers.gaps] == [(400, 1110)]

@@ -9,7 +9,7 @@ import pytest
 from crmd.client import ClientError
 from ipc import exit_codes
 from manage.actions.editing import ActionError
-from manage.actions.restarting import RestartStep, Told, restart
+from manage.actions.restarting import RestartProgress, RestartStep, restart
 from manage.backend import FileBackend
 from manage.ground.remedy import Remedy, remedy
 from tests.unit.crmsh.samples import TWO_NODES
@@ -44,7 +44,7 @@ def file(tmp_path: Path) -> Path:
 
 
 def test_a_restart_stops_waits_and_starts_again_as_it_was(file: Path) -> None:
-    told: list[Told] = []
+    told: list[RestartProgress] = []
     cluster = Cluster(file)
     restart(cluster, ["db"], told.append)
     assert told == [RestartStep("stopping", ("db",)), RestartStep("starting", ("db",))]

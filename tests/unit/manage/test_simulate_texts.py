@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from manage.simulation.text import status_lines
-from manage.status.reader import outline_of
+from manage.status.reader import simulation_status
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
@@ -19,7 +19,7 @@ def cluster_of(text: str) -> Cluster:
 
 
 def line_of(text: str, resource: str, *, show_pending: bool) -> str:
-    lines = status_lines(outline_of(build(text)[0], cluster_of(text)), pending=show_pending)
+    lines = status_lines(simulation_status(build(text)[0], cluster_of(text)), pending=show_pending)
     return next(" ".join(line.split()) for line in lines if line.strip().startswith(f"* {resource}\t"))
 
 

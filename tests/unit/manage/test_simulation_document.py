@@ -11,7 +11,7 @@ from manage.simulation.status_document import write_changes
 from pengine.document.state import ClusterState, HistoryEntry
 from pengine.scheduler import decide
 from pengine.simulation.carry_out import OperationFailure, simulate
-from pengine.simulation.events import PseudoActionDone, ResourceActionDone, ResultPretended
+from pengine.simulation.events import PseudoActionDone, ResourceActionDone, ResultOverridden
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.unpack import unpack_element
@@ -116,7 +116,7 @@ def steps_after(text: str, resource: str, task: str = "start") -> list[str]:
     decide(cluster)
     failure = OperationFailure(resource, task, 0, "n1", 1)
     events = simulate(cluster, build_graph(cluster), (failure,)).events
-    failed = next(place for place, event in enumerate(events) if isinstance(event, ResultPretended))
+    failed = next(place for place, event in enumerate(events) if isinstance(event, ResultOverridden))
     return [
         event.task_key if isinstance(event, PseudoActionDone) else event.resource for event in events[failed:]
         if isinstance(event, PseudoActionDone | ResourceActionDone)

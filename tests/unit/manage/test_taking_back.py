@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from manage.actions.taking_back import changed_secrets, contested, in_the_way, with_today_s_secrets
+from manage.actions.taking_back import changed_secrets, conflicting_names, undo_conflicts, with_current_secrets
 from manage.language.secret_values import MASK
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -37,16 +37,16 @@ def changed(old: str, new: str) -> str:
 )  # fmt: skip
 def test_what_was_changed_twice_has_its_name(old: str, first: str, then: str, name: str) -> None:
     before, after, now = TWO_NODES.encode(), changed(old, first).encode(), changed(old, then).encode()
-    assert in_the_way(after, before, after) == []
-    assert [each for clash in in_the_way(now, before, after) for each in contested(clash)] == [name]
+    assert undo_conflicts(after, before, after) == []
+    assert [each for clash in undo_conflicts(now, before, after) for each in conflicting_names(clash)] == [name]
 
 
 def test_masks_get_the_secrets_that_are_in_force() -> None:
     secret = changed('name="ip" value="192.0.2.10"', 'name="password" value="old"')
     other = secret.replace('value="old"', 'value="new"')
     masked = secret.replace('value="old"', f'value="{MASK}"')
-    assert 'value="new"' in with_today_s_secrets(masked.encode(), other.encode()).decode()
-    assert MASK in with_today_s_secrets(masked.encode(), TWO_NODES.encode()).decode()
+    assert 'value="new"' in with_current_secrets(masked.encode(), other.encode()).decode()
+    assert MASK in with_current_secrets(masked.encode(), TWO_NODES.encode()).decode()
     assert changed_secrets(secret.encode(), other.encode()) == ["vip"]
     assert changed_secrets(TWO_NODES.encode(), secret.encode()) == ["vip"]
     assert changed_secrets(secret.encode(), secret.replace('score="100"', 'score="9"').encode()) == []

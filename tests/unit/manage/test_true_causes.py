@@ -6,15 +6,15 @@ import pytest
 
 from cib.document import Document
 from heartbeat.messages import unheard
-from ipc.complaint import complaint
+from ipc.complaint import fence_agent_error
 from ipc.note import Note
 from ipc.system_log import SystemLog
 from manage.agents.metadata import parse_metadata
 from manage.configuration.verify import verify_cib
-from pengine.explain.obstacles import left_alone
+from pengine.explain.obstacles import unmanaged_ancestor
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from stonith.coverage import of_no_use
+from stonith.coverage import devices_without_targets
 from stonith.messages import DeviceAnswer
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -41,7 +41,7 @@ AT = "2026-03-01 10:00:00,123"
     ],
 )
 def test_a_device_is_heard_out(output, said):
-    assert complaint(output) == said
+    assert fence_agent_error(output) == said
 
 
 def test_who_did_not_hear_whom():
@@ -51,8 +51,8 @@ def test_who_did_not_hear_whom():
 
 def test_a_device_is_not_called_useless_because_those_who_would_use_it_have_restarted():
     answers = {"n1": [DeviceAnswer("fence-n1", "", True, "", 1)]}
-    assert of_no_use(["n1", "n2"], answers) == []
-    assert of_no_use(["n1", "n2"], {**answers, "n2": answers["n1"]}) == ["fence-n1"]
+    assert devices_without_targets(["n1", "n2"], answers) == []
+    assert devices_without_targets(["n1", "n2"], {**answers, "n2": answers["n1"]}) == ["fence-n1"]
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_a_member_of_an_unmanaged_group_is_managed_again_with_its_group():
     meta = '<meta_attributes id="m"><nvpair id="m1" name="is-managed" value="false"/></meta_attributes>'
     data = TWO_NODES.replace('<group id="site">', f'<group id="site">{meta}')
     cluster = read_cluster(unpack(Document.from_bytes(data.encode())), 1767600200)
-    assert left_alone(cluster.by_id["web"]) == "site"
+    assert unmanaged_ancestor(cluster.by_id["web"]) == "site"
 
 
 def test_where_watchdogs_fence_no_device_is_missed():

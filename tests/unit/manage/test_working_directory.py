@@ -2,7 +2,7 @@
 
 import tempfile
 
-from manage.ground.working_directory import WorkingDirectory, clear_up
+from manage.ground.working_directory import WorkingDirectory, remove_abandoned
 
 
 def test_a_directory_that_is_cleared_up_before_it_is_locked_is_made_again(tmp_path, monkeypatch):
@@ -11,12 +11,12 @@ def test_a_directory_that_is_cleared_up_before_it_is_locked_is_made_again(tmp_pa
     def make_while_another_clears_up(**where):
         made.append(make(**where))
         if len(made) == 1:
-            clear_up(tmp_path, "work-")
+            remove_abandoned(tmp_path, "work-")
         return made[-1]
 
     monkeypatch.setattr(tempfile, "mkdtemp", make_while_another_clears_up)
     with WorkingDirectory(tmp_path, "work-") as path:
         assert [str(path)] == made[1:]
-        clear_up(tmp_path, "work-")
+        remove_abandoned(tmp_path, "work-")
         assert path.is_dir()
     assert not list(tmp_path.iterdir())

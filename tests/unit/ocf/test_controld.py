@@ -32,7 +32,7 @@ def test_lockspaces_without_their_daemon_fail_everything(daemon, action: str) ->
 
 
 def test_it_does_not_start_without_fencing(daemon, monkeypatch) -> None:
-    monkeypatch.setattr(controld, "ask_tool", lambda *words: "false" if "--name=stonith-enabled" in words else "")
+    monkeypatch.setattr(controld, "tool_output", lambda *words: "false" if "--name=stonith-enabled" in words else "")
     said = call(controld.AGENT, "start", daemon)
     assert (said.code, "stonith-enabled is false" in said.errors) == (Exit.NOT_CONFIGURED, True)
 

@@ -127,7 +127,7 @@ def test_stop_succeeds_in_a_missing_namespace(monkeypatch):
 def test_mount_of_the_machine_is_kept(write, monkeypatch, directory, device, unmounts):
     write("/etc/fstab", "own /home tmpfs defaults")
     monkeypatch.setattr(Filesystem, "read_mounts", lambda: parse_mountinfo(f"9 1 0:9 / {directory} rw - tmpfs own rw"))
-    monkeypatch.setattr(Filesystem, "claim_of", claim := Mock(return_value=None))
+    monkeypatch.setattr(Filesystem, "find_owned_mounts", claim := Mock(return_value=None))
     said = call(Filesystem.AGENT, "stop", {"directory": directory, "device": device, "fstype": "tmpfs"})
     assert (said.code, claim.called) == (Exit.OK, unmounts)
 
@@ -188,7 +188,7 @@ def test_start_does_not_overwrite_a_foreign_pid_file(write, monkeypatch):
 def test_web_server_with_another_configuration_is_kept(write, monkeypatch, tmp_path, running, stopped):
     command = f"nginx: master process nginx -c {write(f'/{running}', '')}\0"
     found = web_server.RunningServer(Mock(pid=-1), tmp_path / "pid", "/usr/sbin/nginx", "http://127.0.0.1")
-    monkeypatch.setattr(web_server, "_look", lambda *_: found)
+    monkeypatch.setattr(web_server, "_server_from_pidfile", lambda *_: found)
     monkeypatch.setattr(web_server, "read_state", lambda path: command if path.name == "cmdline" else None)
     monkeypatch.setattr("ocf.processes.end", end := Mock(return_value=[]))
     said = call(nginx.AGENT, "stop", {"httpd": "/bin/true", "configfile": str(write("/own.conf", ""))})
@@ -201,7 +201,7 @@ def test_boot_mount_of_the_same_disk_is_kept(write, monkeypatch, options, claime
     view = Mock(
         is_ours=True, mounts=parse_mountinfo("8 1 8:1 / /home rw - ext4 disk rw\n9 1 8:1 / /data rw - ext4 disk rw")
     )
-    monkeypatch.setattr(unmounting, "all_views", lambda: [view])
+    monkeypatch.setattr(unmounting, "all_mount_tables", lambda: [view])
     monkeypatch.setattr("ocf.devices.disk_types", lambda: {"ext4"})
-    claim = unmounting.claim_of("/data", WantedMount("disk", "ext4", bind=False), "/")
+    claim = unmounting.find_owned_mounts("/data", WantedMount("disk", "ext4", bind=False), "/")
     assert [claim.covers(view, mount) for mount in view.mounts] == [claimed, True]

@@ -16,7 +16,7 @@ from cib.configuration import cluster_options, node_id
 from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import resource_history
-from crmd.daemon.daily_check import DailyCheck
+from crmd.daemon.daily_check import DailyFencingCheck
 from crmd.daemon.input_writer import InputWriter
 from crmd.daemon.nightly_drill import NightlyDrill
 from crmd.daemon.pe_inputs import InputFiles
@@ -216,7 +216,7 @@ def at_which_hours_devices_are_checked(setting):
 
     def is_due(hour: int) -> bool:
         now, at = (cluster.state("n1"), cluster.controller("n1").document), datetime(2030, 1, 1, hour, tzinfo=UTC)
-        return DailyCheck(lambda: now, print, print, print, lambda: at).is_due()
+        return DailyFencingCheck(lambda: now, print, print, print, lambda: at).is_due()
 
     return list(filter(is_due, range(24)))
 

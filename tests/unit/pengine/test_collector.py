@@ -6,7 +6,7 @@ import gc
 
 import pytest
 
-from pengine.collector import paused_collector
+from pengine.collector import paused_gc
 from pengine.scheduler import schedule
 from pengine.unpack import unpack_element
 from tests.transcripts.pengine.clusters import build
@@ -22,7 +22,7 @@ def test_no_collection_happens_during_a_decision_and_one_does_after_it() -> None
 
     gc.callbacks.append(note)
     try:
-        with paused_collector():
+        with paused_gc():
             schedule(state, now)
             during = list(seen)
     finally:
@@ -33,7 +33,7 @@ def test_no_collection_happens_during_a_decision_and_one_does_after_it() -> None
 
 def test_the_collector_is_as_it_was_before_also_after_an_error() -> None:
     def fail() -> None:
-        with paused_collector():
+        with paused_gc():
             assert not gc.isenabled()
             raise ValueError("no")
 
@@ -42,7 +42,7 @@ def test_the_collector_is_as_it_was_before_also_after_an_error() -> None:
     assert gc.isenabled()
     gc.disable()
     try:
-        with paused_collector():
+        with paused_gc():
             pass
         assert not gc.isenabled()
     finally:

@@ -4,7 +4,7 @@ import pytest
 
 from pengine.graph import MAY_ARRIVE_FROM, RSC_OP
 from pengine.scheduler import schedule
-from pengine.transition.announcements import with_early_looks
+from pengine.transition.announcements import with_possible_arrivals
 from pengine.unpack import unpack_element
 from tests.transcripts.pengine.clusters import NOW, read
 
@@ -58,7 +58,7 @@ EARLY_STOP = "stop 0 migrate_source=n1"
 def on_target(**given: str) -> dict[str, str | None]:
     """What is done with the guest on n2, and from where each operation says that it may still come."""
     outcome = schedule(unpack_element(read(SOURCE.format(**given)).root, as_run=True), NOW)
-    actions = (each.actions[0] for each in with_early_looks(outcome.graph, outcome.cluster).synapses)
+    actions = (each.actions[0] for each in with_possible_arrivals(outcome.graph, outcome.cluster).synapses)
     return {
         each.task: each.attributes.get(MAY_ARRIVE_FROM)
         for each in actions
@@ -165,7 +165,7 @@ def test_a_source_of_which_nothing_is_known_may_be_sending(fencing: str) -> None
     for state in root.xpath("status/node_state[@uname!='n2']"):
         state.getparent().remove(state)
     outcome = schedule(unpack_element(root, as_run=True), NOW)
-    actions = [each.actions[0] for each in with_early_looks(outcome.graph, outcome.cluster).synapses]
+    actions = [each.actions[0] for each in with_possible_arrivals(outcome.graph, outcome.cluster).synapses]
     assert [each.attributes.get(MAY_ARRIVE_FROM) for each in actions if each.task_key == "vm_stop_0"] == ["n1"]
 
 
@@ -184,7 +184,7 @@ def probe_of(quorum: str, histories: str = "", live: str = "true") -> tuple[str 
     """Whom the probe on n2 names, and whether it waits for a fencing; None without a probe."""
     text = FORGOTTEN.format(quorum=quorum, histories=histories, live=live)
     outcome = schedule(unpack_element(read(text).root, as_run=True), NOW)
-    synapses = with_early_looks(outcome.graph, outcome.cluster).synapses
+    synapses = with_possible_arrivals(outcome.graph, outcome.cluster).synapses
     fencings = {each.actions[0].id for each in synapses if each.actions[0].task == "stonith"}
     for each in synapses:
         if each.actions[0].task_key == "vm_monitor_0":

@@ -16,7 +16,7 @@ from lrmd.classes.agent_class import AgentNotFound
 from lrmd.messages import AgentName, Operation
 from pengine import wire
 from pengine.scheduler import Outcome, schedule
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument, unpack
 from pengine.worker import Worker
 
@@ -122,13 +122,13 @@ def test_files_are_decided_about_as_pacemaker_does() -> None:
 def test_successive_decisions_know_it_too() -> None:
     first = document(UPSTART + dummy("a", "b"), colocation("a", "rem"))
     live = LiveDocument(Document(first.copy().root), as_run=True)
-    decisions = SuccessiveDecisions()
+    decisions = IncrementalScheduler()
     for epoch, resources in enumerate((dummy("a", "b"), CLONE + dummy("a", "b"), UPSTART + dummy("a", "c")), start=2):
         outcome = decisions.decide(live.state(), NOW)
         whole = schedule(unpack(first.copy(), as_run=True), NOW)
         assert (orders(outcome), outcome.notes) == (orders(whole), whole.notes)
         after = document(resources, colocation("a", "rem") if "rem" in resources else "", epoch=epoch)
-        live.take(diff(first, after))
+        live.update(diff(first, after))
         first = after
 
 

@@ -31,7 +31,7 @@ class Cluster:
     def read_after(self, *changes: Change) -> int:
         """How many parts are read after these changes."""
         before = self.live.changes.readings
-        self.live.take(Patch(changes))
+        self.live.update(Patch(changes))
         self.state = self.live.state()
         return self.live.changes.readings - before
 

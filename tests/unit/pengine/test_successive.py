@@ -8,7 +8,7 @@ from lxml import etree
 from cib.document import Document
 from cib.patchset import diff
 from pengine.scheduler import Outcome
-from pengine.successive import SuccessiveDecisions
+from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument
 from tests.transcripts.pengine.clusters import NOW, build
 
@@ -60,14 +60,14 @@ class Cluster:
         self._epoch = 1
         self._document = document(text, 1)
         self._live = LiveDocument(document(text, 1))
-        self._decisions = SuccessiveDecisions()
+        self._decisions = IncrementalScheduler()
         assert actions(self._decisions.decide(self._live.state(), NOW)) == []
 
     def after(self, text: str) -> Outcome:
         """The decision once the cluster is as this text says."""
         self._epoch += 1
         after = document(text, self._epoch)
-        self._live.take(diff(self._document, after))
+        self._live.update(diff(self._document, after))
         self._document = after
         return self._decisions.decide(self._live.state(), NOW)
 

@@ -8,7 +8,7 @@ import pytest
 
 from cib.configuration import MachineAddress
 from crmd.daemon import link_stream
-from crmd.daemon.machine_dialing import MachineDialing, Stranger
+from crmd.daemon.machine_dialing import RemoteNodeConnector, UntrustedRemoteNode
 from crmd.messages import Done, FromBundle, UpdateAttribute
 from crmd.remote_access.machines import DIRECTORY, machine_context
 from crmd.remote_messages import Here, Knock, Owned, ToolBytes, Trust
@@ -57,7 +57,7 @@ def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, mon
     async def scene():
         async with machine(tmp_path) as (address, fingerprint, links):
             strangers = [await asyncio.open_connection("127.0.0.1", address.port) for _ in range(10)]
-            here = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            here = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             here.send(Knock())
             there = await links.get()
             assert await begun(there).get() == Knock()
@@ -77,7 +77,7 @@ def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(
 
     async def scene():
         async with machine(tmp_path) as (address, fingerprint, links):
-            here = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            here = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             with closing(await links.get()) as there:
                 heard, began = begun(here), asyncio.get_running_loop().time()
                 for message in (*[Here()] * 300, Knock(), Here()):
@@ -120,8 +120,8 @@ def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
                 (tmp_path / "other", address, fingerprint, "not valid in this cluster"),
                 (tmp_path, pacemaker, fingerprint, "pacemaker_remoted"),
             ):
-                with pytest.raises(Stranger, match=f"{said}.*crm cluster add --remote"):
-                    await MachineDialing(config).dial("db7", where, certificate)
+                with pytest.raises(UntrustedRemoteNode, match=f"{said}.*crm cluster add --remote"):
+                    await RemoteNodeConnector(config).dial("db7", where, certificate)
             while not links.empty():
                 links.get_nowait().close()
 

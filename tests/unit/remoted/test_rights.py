@@ -18,12 +18,12 @@ from crmd.remote_messages import Owned
 from crmd.serving import machine_rights
 from crmd.serving.api import ClientApi
 from crmd.serving.machine_channels import MachineChannel
-from crmd.serving.machine_rights import of_machine
+from crmd.serving.machine_rights import authorise_remote_request
 from crmd.serving.machine_words import decode_from_machine
 from crmd.serving.masked_cib import MaskedCib
 from crmd.wire import decode_reply, encode
 from ipc.credentials import Credentials
-from ipc.permissions import Who
+from ipc.permissions import ClientCategory
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from remoted.tool_relay import ToolRelay
 from tests.unit.lrmd.process import eventually
@@ -58,7 +58,7 @@ def attribute(node, name, lifetime="reboot", value="1", **more):
     ],
 )
 def test_what_agents_need_is_carried_out_for_the_right_node(asked, node):
-    assert of_machine(asked, "db7", CIB) == msgspec.structs.replace(asked, node=node)
+    assert authorise_remote_request(asked, "db7", CIB) == msgspec.structs.replace(asked, node=node)
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_what_agents_need_is_carried_out_for_the_right_node(asked, node):
     ],
 )
 def test_all_else_is_refused(asked):
-    assert isinstance(of_machine(asked, "db7", CIB), asks.Failed)
+    assert isinstance(authorise_remote_request(asked, "db7", CIB), asks.Failed)
 
 
 def option(name, set_id="redis_replication", more=""):
@@ -105,7 +105,7 @@ def option(name, set_id="redis_replication", more=""):
     ],
 )
 def test_a_container_has_the_rights_of_its_node_and_keeps_attributes_near_it(asked, node):
-    assert of_machine(asked, "db7", CIB, "b-0") == msgspec.structs.replace(asked, node=node)
+    assert authorise_remote_request(asked, "db7", CIB, "b-0") == msgspec.structs.replace(asked, node=node)
 
 
 @pytest.mark.parametrize(
@@ -126,12 +126,12 @@ def test_a_container_has_the_rights_of_its_node_and_keeps_attributes_near_it(ask
     ],
 )
 def test_what_is_not_its_own_is_refused(asked, bundle):
-    assert of_machine(asked, "db7", CIB, bundle).rc == 4
+    assert authorise_remote_request(asked, "db7", CIB, bundle).rc == 4
 
 
 def test_of_a_change_of_the_primary_only_the_value_is_taken():
     def taken(*words, bundle="", **more):
-        return of_machine(option(*words, **more), "db7", CIB, bundle).requests[0].xml.decode()
+        return authorise_remote_request(option(*words, **more), "db7", CIB, bundle).requests[0].xml.decode()
 
     assert taken("cache_REPL_INFO", bundle="b-0") == '<nvpair id="old" value="v"/>'
     assert taken("p_REPL_INFO", more=' score="1"') == (
@@ -142,8 +142,8 @@ def test_of_a_change_of_the_primary_only_the_value_is_taken():
 
 def test_a_node_that_has_enough_attributes_gets_no_further_one(monkeypatch):
     monkeypatch.setattr(machine_rights, "ATTRIBUTES_MAX", 1)
-    assert isinstance(of_machine(attribute("", "b"), "db7", CIB), asks.Failed)
-    assert of_machine(attribute("db7", "a"), "db7", CIB) == attribute("db7", "a")
+    assert isinstance(authorise_remote_request(attribute("", "b"), "db7", CIB), asks.Failed)
+    assert authorise_remote_request(attribute("db7", "a"), "db7", CIB) == attribute("db7", "a")
 
 
 def test_secret_values_are_neither_read_nor_guessed():
@@ -225,7 +225,7 @@ def test_private_and_dampened_attributes_are_masked():
 def test_hacluster_is_the_only_member_of_haclient_that_may_use_the_tools(monkeypatch, uid, is_relayed):
     monkeypatch.setattr(pwd, "getpwnam", {"hacluster": SimpleNamespace(pw_uid=189)}.__getitem__)
     requests = AsyncMock(side_effect=[encode(asks.QueryPrivate(1)), None])
-    connection = Mock(who=Who.MEMBER, peer=Credentials(1, uid, 189), receive=requests)
+    connection = Mock(who=ClientCategory.MEMBER, peer=Credentials(1, uid, 189), receive=requests)
     relay, relayed = ToolRelay(), []
     relay.owner_changed(relayed.append)
 

@@ -3,11 +3,11 @@
 import asyncio
 from datetime import UTC, datetime, timedelta
 
-from crmd.daemon.machine_dialing import MachineDialing
+from crmd.daemon.machine_dialing import RemoteNodeConnector
 from crmd.remote_access.files import CA, CA_KEY
 from crmd.remote_access.machines import DIRECTORY, MEMBER
 from crmd.remote_messages import Knock
-from ipc.counted_notes import CountedNotes
+from ipc.counted_notes import RateLimitedLog
 from manage import certificates
 from tests.unit.remoted.test_links import begun, machine, run
 
@@ -23,7 +23,7 @@ def test_certificates_are_accepted_before_the_day_on_which_they_were_issued(tmp_
 
     async def scene():
         async with machine(tmp_path) as (address, fingerprint, links):
-            member = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            member = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             member.send(Knock())
             remote = await links.get()
             assert await begun(remote).get() == Knock()
@@ -36,12 +36,12 @@ def test_certificates_are_accepted_before_the_day_on_which_they_were_issued(tmp_
 def test_both_ends_name_the_clock_if_a_certificate_of_an_earlier_release_is_not_yet_valid(tmp_path, monkeypatch):
     async def scene():
         notes, files = asyncio.Queue(), tmp_path / DIRECTORY
-        monkeypatch.setattr(CountedNotes, "tell", lambda _, __, note: notes.put_nowait(note))
+        monkeypatch.setattr(RateLimitedLog, "log", lambda _, __, note: notes.put_nowait(note))
         async with machine(tmp_path) as (address, fingerprint, _):
             monkeypatch.setattr(certificates, "_EPOCH", ThreeDaysAhead.now(UTC))
             authority = (files / CA).read_bytes(), (files / CA_KEY).read_bytes()
             (files / MEMBER).write_bytes(certificates.issue(*authority, "member", server=False))
-            member = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            member = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             assert "check its clock" in await begun(member).get()
             assert "not yet valid. Check this machine's clock" in (await notes.get()).text
 

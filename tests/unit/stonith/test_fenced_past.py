@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from ipc.units import Milliseconds, WallSeconds
-from stonith.fenced_past import FencedPast, Instant
+from stonith.fenced_past import Instant, LastFencingTimes
 from stonith.messages import FenceRecord, FencingState
 
 WALL = 1_800_000_000
@@ -19,8 +19,8 @@ def at(second: int, set_by: int = 0) -> Instant:
     return Instant(Milliseconds(second * 1000), WallSeconds(WALL + second + set_by))
 
 
-def lost() -> FencedPast:
-    past = FencedPast("n1")
+def lost() -> LastFencingTimes:
+    past = LastFencingTimes("n1")
     past.members_changed({"n1": 1, "n2": 5}, at(0))
     past.members_changed({"n1": 1}, at(10))
     return past
@@ -43,7 +43,7 @@ def test_nothing_but_the_end_of_the_lost_life_counts(other) -> None:
 
 
 def test_history_counts_only_until_its_life_was_seen_to_leave() -> None:
-    past, new = lost(), FencedPast("n1")
+    past, new = lost(), LastFencingTimes("n1")
     new.members_changed({"n1": 1}, at(20))
     for each in (past, new):
         each.recorded(RECORD, None)
@@ -51,7 +51,7 @@ def test_history_counts_only_until_its_life_was_seen_to_leave() -> None:
 
 
 def test_a_fencing_that_made_the_node_fail_counts_until_that_is_noticed() -> None:
-    past = FencedPast("n1")
+    past = LastFencingTimes("n1")
     past.members_changed({"n1": 1, "n2": 5}, at(0))
     past.recorded(RECORD, at(3))
     past.members_changed({"n1": 1}, at(10))
@@ -68,7 +68,7 @@ def test_a_node_that_is_back_stays_fenced_of_its_failure_but_not_of_the_next() -
 
 
 def test_who_was_away_does_not_know_when_a_life_left() -> None:
-    past = FencedPast("n1")
+    past = LastFencingTimes("n1")
     past.members_changed({"n1": 1, "n2": 5}, at(0))
     past.members_changed({"n1": 2}, at(100))
     past.recorded(RECORD, None)

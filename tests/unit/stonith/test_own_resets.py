@@ -8,7 +8,15 @@ from ipc.note import Note
 from ipc.timers import SetTimer, TimerFired
 from ipc.units import Milliseconds
 from stonith.device import Device
-from stonith.events import DevicesChanged, FencerMembers, FencingDone, OwnReset, OwnResetsKnown, PeerSaid, ResetOrdered
+from stonith.events import (
+    DevicesChanged,
+    FencerMembers,
+    FencingDone,
+    OwnResetsKnown,
+    PeerSaid,
+    ResetOrdered,
+    WatchdogPromise,
+)
 from stonith.fencer import Fencer
 from stonith.messages import ForwardRequest, ForwardResult, ResetYourself
 from tests.unit.stonith.bench import Bench, Largest, static
@@ -22,7 +30,7 @@ def bench(
     *devices: Device,
     watchdog_ms: int = -1,
     hosts: tuple[str, ...] | None = None,
-    promise: OwnReset | None = OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(LOST_AT)),  # noqa: B008
+    promise: WatchdogPromise | None = WatchdogPromise("n2", 7, WATCHDOG_MS, Milliseconds(LOST_AT)),  # noqa: B008
 ) -> Bench:
     """n1, which is alone with devices that all fail; n2 is lost since LOST_AT."""
     made = Bench()
@@ -73,8 +81,8 @@ def test_devices_are_tried_first() -> None:
     ("changes", "reason"),
     [
         ({"promise": None}, "it has not said that a watchdog resets it"),
-        ({"promise": OwnReset("n2", 6, WATCHDOG_MS, Milliseconds(LOST_AT))}, "it has not said"),
-        ({"promise": OwnReset("n2", 7, WATCHDOG_MS, None)}, "no majority of at least three nodes"),
+        ({"promise": WatchdogPromise("n2", 6, WATCHDOG_MS, Milliseconds(LOST_AT))}, "it has not said"),
+        ({"promise": WatchdogPromise("n2", 7, WATCHDOG_MS, None)}, "no majority of at least three nodes"),
         ({"hosts": ("n3",)}, "no watchdog's device names it"),
         ({"watchdog_ms": 0}, "no fencing device is configured"),
     ],
@@ -91,17 +99,17 @@ def test_a_node_that_may_run_on_does_not_count_as_down(changes: dict, reason: st
 def test_who_is_back_has_not_reset_itself() -> None:
     made = bench()
     made.ask("reboot")
-    together = OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),))
+    together = OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),))
     made.give(FencerMembers(("n1", "n2"), LIVES), together)
     assert [(done.ok, done.reason) for done in made.done()] == [(False, "it is back")]
 
 
 def test_a_node_that_restarts_before_the_watchdog_timeout_is_reported_as_restarted() -> None:
     made = bench()
-    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
+    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),)))
     made.ask("reboot")
     lives = type(LIVES)((dict(LIVES) | {"n2": 8}).items())
-    made.give(FencerMembers(("n1", "n2"), lives), OwnResetsKnown((OwnReset("n2", 8, WATCHDOG_MS, None),)))
+    made.give(FencerMembers(("n1", "n2"), lives), OwnResetsKnown((WatchdogPromise("n2", 8, WATCHDOG_MS, None),)))
     (done,) = made.done()
     assert not done.ok
     assert "it restarted and rejoined" in done.reason
@@ -110,13 +118,13 @@ def test_a_node_that_restarts_before_the_watchdog_timeout_is_reported_as_restart
 def test_a_majority_that_falls_apart_does_not_wait_on() -> None:
     made = bench()
     made.ask("reboot")
-    made.give(OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
+    made.give(OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),)))
     assert [done.ok for done in made.done()] == [False]
 
 
 def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
     made = bench()
-    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
+    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),)))
     made.ask("reboot")
     (asked,) = [send for send in made.sent() if isinstance(send.message, ForwardRequest)] or [None]
     assert asked is None, "a node does not fence itself"
@@ -131,7 +139,9 @@ def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
     assert [type(effect) for effect in target.out] == [ResetOrdered]
 
     made.now = 9000
-    made.give(FencerMembers(("n1",), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(9000)),)))
+    made.give(
+        FencerMembers(("n1",), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, Milliseconds(9000)),))
+    )
     assert not made.done()
     assert [done.ok for done in strike(made, 9000 + 2 * WATCHDOG_MS)] == [True]
 
@@ -139,16 +149,20 @@ def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
 def test_another_member_waits_for_the_reset_of_the_one_that_asked_for_its_own() -> None:
     """A DC on which a stop failed can't tell the outcome: whoever is DC by then hears it of the member."""
     made = bench()
-    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
+    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),)))
     made.give(PeerSaid("n2", ForwardRequest("n2.1", "n2", "reboot", 60_000, "crmd", 7)))
     assert [send.message for send in made.sent() if isinstance(send.message, ResetYourself)] == [ResetYourself(7)]
-    made.give(FencerMembers(("n1",), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(2000)),)))
+    made.give(
+        FencerMembers(("n1",), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, Milliseconds(2000)),))
+    )
     assert [(done.id, done.ok, done.life) for done in strike(made, 60_000)] == [(0, True, 7)]
 
 
 def test_of_a_third_ones_request_that_one_waits_itself() -> None:
     made = bench()
-    made.give(FencerMembers(("n1", "n3"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(1)),)))
+    made.give(
+        FencerMembers(("n1", "n3"), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, Milliseconds(1)),))
+    )
     made.give(PeerSaid("n3", ForwardRequest("n3.1", "n2", "reboot", 60_000, "crmd", 7)))
     (answer,) = [send.message for send in made.sent() if isinstance(send.message, ForwardResult)]
     assert not answer.ok

@@ -8,7 +8,7 @@ from heartbeat.corosync.timeouts import Timeouts, read_timeouts, with_token
 from host.corosync import node_list
 from lab.drill.messaging import scenario_of, unplayed_settings
 from manage.drill.random_messages import Request
-from manage.drill.votes import of_corosync
+from manage.drill.votes import corosync_votes
 
 DEVICE = "device.model=net"
 VOTES_NEEDED = [
@@ -66,9 +66,9 @@ def test_both_drills_agree_on_which_node_has_quorum_alone(size, options, winners
     text = conf(size, options)
     quorum = read_quorum(parse(text))
     names = [node.name for node in quorum.nodes]
-    votes = of_corosync(parse(text), [(node.name, node.id) for node in quorum.nodes])
+    votes = corosync_votes(parse(text), [(node.name, node.id) for node in quorum.nodes])
     assert [name for name in names if quorum.has_quorum([name], with_device=True)] == winners.split()
-    assert [name for name in names if votes.suffice([name], names, names)] == winners.split()
+    assert [name for name in names if votes.has_quorum([name], names, names)] == winners.split()
     request = Request(b"", 0, 0, 1, b"engine corosync\n", text)
     scenario, _ = scenario_of(request, names, counts_on_watchdogs=False)
     assert (scenario.corosync.two_node, scenario.corosync.tie_breaker, scenario.corosync.device_votes) == drawn

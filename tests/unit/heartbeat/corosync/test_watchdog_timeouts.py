@@ -78,7 +78,7 @@ def test_the_timeout_follows_a_reload_in_both_directions(fed, tmp_path, token_ms
     view = group.core.view
     group.reload(token_ms, device_ms)
     group.feed(20)
-    assert (group.driver.timeout, *group.known, watchdog_feeder.kept(tmp_path) // 1000) == (seconds,) * 4
+    assert (group.driver.timeout, *group.known, watchdog_feeder.load_reset_promise(tmp_path) // 1000) == (seconds,) * 4
     group.reload(1000)
     group.feed(10)
     assert (group.driver.timeout, group.known, group.core.view) == (3, [3, 3], view)

@@ -57,5 +57,5 @@ def test_a_node_that_does_not_fit_is_refused(name, addresses, told):
 
 
 def test_only_a_file_that_counts_versions_gets_the_next():
-    assert parse(node_list.newer(ONE)).get("totem.config_version") == "2"
-    assert node_list.newer("totem {\n}\n") == "totem {\n}\n"
+    assert parse(node_list.with_next_version(ONE)).get("totem.config_version") == "2"
+    assert node_list.with_next_version("totem {\n}\n") == "totem {\n}\n"

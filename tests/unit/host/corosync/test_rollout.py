@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from crmd.messages import FilesChanged, NodeFiles
-from heartbeat.config.corosync_conf import decoded, mark_of, parse
+from heartbeat.config.corosync_conf import config_digest, decoded, parse
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RingNow
 from host.corosync import here, node_list
@@ -27,7 +27,9 @@ class Members:
         text = reduce(added, range(2, listed + 1), node_list.new_conf("shop", "n1", ["10.0.0.1"]))
         path.write_text(text)
         names = tuple(f"n{number}" for number in range(1, running + 1))
-        ring = RingNow(conf=mark_of(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text)))
+        ring = RingNow(
+            conf=config_digest(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text))
+        )
         self.rings = dict.fromkeys(names, ring)
         self.done, self.texts, self.problem = [], [], ""
         self.node_ids = tuple((node.name, node.id) for node in node_list.listed(parse(text)))

@@ -8,7 +8,7 @@ import msgspec
 
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
-from host.joining.links import offers, translated
+from host.joining.links import offers, with_interface_names
 from host.joining.messages import Interface, LinkOffer
 from host.joining.new_cluster import authkeys, ha_cf
 
@@ -46,7 +46,7 @@ def test_a_new_node_has_its_own_names_of_interfaces() -> None:
         "node eth0 n2  # eth0\nbcast eth0 eth1 # eth0\n UCAST eth0 10.0.0.2\nmcast eth1 225.0.0.1 694 1 0\n"
         "ucast eth0 eth1\nping eth0\n"
     )
-    assert translated(text, {"eth0": "ens3", "eth1": "eth0"}) == (
+    assert with_interface_names(text, {"eth0": "ens3", "eth1": "eth0"}) == (
         "node eth0 n2  # eth0\nbcast ens3 eth0 # eth0\n UCAST ens3 10.0.0.2\nmcast eth0 225.0.0.1 694 1 0\n"
         "ucast ens3 eth1\nping eth0\n"
     )

@@ -37,10 +37,10 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
     def begin(_backend: object, _entrance: object, links: Sequence[Interface], name: str, _engine: str) -> None:
         begun.append((name, [link.device for link in links]))
 
-    monkeypatch.setattr(cluster_init, "begin", begin)
+    monkeypatch.setattr(cluster_init, "create_cluster", begin)
     monkeypatch.setattr(cluster_init, "interfaces", lambda: iter((ROOM, CABLE)))
     monkeypatch.setattr(cluster_init, "other_software", lambda **_: ())
-    monkeypatch.setattr(cluster_init, "about_corosync", lambda engine: ())
+    monkeypatch.setattr(cluster_init, "corosync_conflicts", lambda engine: ())
     monkeypatch.setattr(cluster_init, "about_name", lambda name: ())
     monkeypatch.setattr(cluster_init, "finish", lambda *_: None)
     monkeypatch.setattr(cluster_init, "print_invitation", lambda *_: None)

@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from crmsh.levels.cluster_join import place_of
+from crmsh.levels.cluster_join import parse_endpoint
 from crmsh.levels.framework import CommandError
 from host.joining import cluster_side
 from host.joining.join_checks import about_resolving
-from host.joining.links import interface_for, networks, offers, translated
+from host.joining.links import interface_for, networks, offers, with_interface_names
 from host.joining.messages import Interface, LinkOffer, Machine
 from host.joining.new_cluster import ha_cf
 from ipc.directories import NodeDirectories
@@ -54,7 +54,7 @@ def test_a_link_local_link_is_where_the_inviting_node_was_reached_or_has_the_sam
 
 def test_zones_get_the_new_machines_names_too() -> None:
     text = "ucast6 eth0 fe80::1%eth0\nmcast6 eth1 ff12::1 694 1 0\nping fe80::9%eth1,FE80::8%eth0 # 5%eth0\n"
-    assert translated(text, {"eth0": "eth1", "eth1": "ens3"}) == (
+    assert with_interface_names(text, {"eth0": "eth1", "eth1": "ens3"}) == (
         "ucast6 eth1 fe80::1%eth1\nmcast6 ens3 ff12::1 694 1 0\nping fe80::9%ens3,FE80::8%eth1 # 5%eth0\n"
     )
 
@@ -76,20 +76,20 @@ def test_a_name_is_wrong_only_in_a_family_of_which_the_nodes_address_is_known() 
     ],
 )
 def test_the_place_of_an_invitation_is_read(word: str, place: tuple[str, int]) -> None:
-    assert place_of(word) == place
+    assert parse_endpoint(word) == place
 
 
 @pytest.mark.parametrize("word", ["fe80::1", "[fd00::1]:", "[fd00::1", "[fd00::1]9900"])
 def test_what_is_no_place_is_refused(word: str) -> None:
     with pytest.raises(CommandError, match="expected"):
-        place_of(word)
+        parse_endpoint(word)
 
 
 def test_a_version_that_knows_only_ipv4_is_told_why_it_cannot_join(tmp_path: Path, monkeypatch) -> None:
     running = SimpleNamespace(state=lambda: SimpleNamespace(members=("n1",)))
     monkeypatch.setattr(cluster_side, "LiveBackend", lambda: SimpleNamespace(client=lambda: running))
     monkeypatch.setattr(cluster_side, "read_copy", lambda _backend: None)
-    side = cluster_side.ClusterSide(NodeDirectories(*[tmp_path] * 4))
+    side = cluster_side.MemberAdmission(NodeDirectories(*[tmp_path] * 4))
     monkeypatch.setattr(side, "links", lambda: [offer("fd00::1")])
     monkeypatch.setattr(side, "settled_members", dict)
     with pytest.raises(Failure, match="the cluster has a link of IPv6, and the version on n2 knows only IPv4"):

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from host.joining import joining_node
-from host.joining.cluster_side import ClusterSide
+from host.joining.cluster_side import MemberAdmission
 from host.joining.join_checks import about_pending_edits
 from host.joining.messages import Welcome
 from manage.ground.failure import Failure
@@ -37,6 +37,6 @@ def test_a_missing_watchdog(tmp_path):
 def test_a_member_that_cannot_write_its_file(tmp_path, monkeypatch):
     client = SimpleNamespace(change_files=lambda *_, **__: SimpleNamespace(problems=("n2: disk full",)))
     monkeypatch.setattr("manage.backend.LiveBackend.client", lambda _: client)
-    monkeypatch.setattr(ClusterSide, "_is_on_corosync", False)
+    monkeypatch.setattr(MemberAdmission, "_is_on_corosync", False)
     with pytest.raises(Failure, match="not every member"):
-        ClusterSide(write_files(tmp_path)[0]).enlist("n3", [], force=False)
+        MemberAdmission(write_files(tmp_path)[0]).enlist("n3", [], force=False)

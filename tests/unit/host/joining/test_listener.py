@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from host.joining import listener
-from host.joining.connection import NotTrusted, RefusedThere, connect, server_side
+from host.joining.connection import JoinRefused, NotTrusted, connect, server_side
 from host.joining.invitation import TRIES, Invitation
 from host.joining.messages import PROTOCOL, Knock, LetIn, Machine, Welcome
 from host.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken
@@ -61,13 +61,13 @@ def test_a_new_machine_says_nothing_to_another_node_than_the_one_that_invited(op
 
 def test_guessing_ends_the_gate(opened: Open) -> None:
     for _ in range(TRIES):
-        with pytest.raises(RefusedThere, match="the token is wrong"):
+        with pytest.raises(JoinRefused, match="the token is wrong"):
             opened.knock(b"a guess")
     assert "wrong tokens" in opened.end()
 
 
 def test_the_right_secret_comes_through_to_the_cluster(opened: Open) -> None:
-    with pytest.raises(RefusedThere, match="cannot reach the cluster"):  # there is none here
+    with pytest.raises(JoinRefused, match="cannot reach the cluster"):  # there is none here
         opened.knock(SECRET)
 
 
@@ -76,7 +76,7 @@ def test_what_is_no_message_harms_nobody(opened: Open) -> None:
         plain.sendall(b"GET / HTTP/1.0\r\n\r\n")
     with connect("127.0.0.1", opened.port, opened.token) as host:
         host.send(LetIn(()))  # before it has said who it is
-    with pytest.raises(RefusedThere, match="the token is wrong"):
+    with pytest.raises(JoinRefused, match="the token is wrong"):
         opened.knock(b"a guess")
 
 

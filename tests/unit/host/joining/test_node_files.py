@@ -48,7 +48,7 @@ def test_another_clusters_files_are_kept_beside_and_its_promises_hold(machine: N
     assert not machine.cib.exists()
     assert (machine.config / "resource.d/mine").exists()
     assert read_state(machine.state, 0) == DurableState(7, 9, ())
-    kept = entrance.keep()
+    kept = entrance.commit()
     assert [(Path(place) / name).read_text() for place, name in zip(kept, ("ha.cf", "cib/cib.xml"), strict=True)] == [
         "old",
         "old",
@@ -62,7 +62,7 @@ def test_a_join_that_failed_leaves_everything_as_it_was(machine: NodeDirectories
     entrance.put(FILES)
     machine.cib.mkdir()  # the node has run meanwhile
     (machine.cib / "cib.xml").write_text("of the other cluster")
-    entrance.take_back()
+    entrance.roll_back()
     assert content(machine) == before
 
 
@@ -72,7 +72,7 @@ def test_one_that_was_killed_is_taken_back_by_the_next(machine: NodeDirectories)
     (machine.config / "authkeys").unlink()
     late = JoinFiles(machine)
     assert late.is_open
-    late.take_back()
+    late.roll_back()
     assert content(machine) == before
 
 
@@ -97,7 +97,7 @@ def test_it_can_be_killed_after_any_move(
         patched.setattr(os, "replace", until_killed(os.replace))
         with suppress(KeyboardInterrupt):
             JoinFiles(machine).put(FILES)
-    JoinFiles(machine).take_back()
+    JoinFiles(machine).roll_back()
     assert content(machine) == before
 
 
@@ -123,5 +123,5 @@ def test_what_was_never_begun_is_not_taken_back(machine: NodeDirectories) -> Non
     entrance = JoinFiles(machine)
     with pytest.raises(Failure, match="wrote"):
         entrance.put(FILES)
-    entrance.take_back()
+    entrance.roll_back()
     assert content(machine) == before

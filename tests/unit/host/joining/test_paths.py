@@ -19,9 +19,9 @@ def play(to_first: Callable[[bytes], bool], to_second: Callable[[bytes], bool]) 
         for sender, receiver, passes in ((first, second, to_second), (second, first, to_first)):
             for _link, data in sender.round():
                 assert len(data) <= MTU - HEADERS_BYTES
-                sender.take(data)  # a broadcast comes back, and is no answer
+                sender.receive(data)  # a broadcast comes back, and is no answer
                 if passes(data):
-                    receiver.take(data)
+                    receiver.receive(data)
     return first, second
 
 
@@ -51,5 +51,5 @@ def test_a_network_that_carries_only_small_packets_is_found() -> None:
 def test_what_is_not_of_this_test_changes_nothing() -> None:
     test = PathTest(MARKER, 0, [MTU], [HEADERS_BYTES])
     for data in (b"", b"PK\x01", bytes(MARKER_BYTES) + bytes(9), MARKER + b"\x01", MARKER + b"\x01\x09\x03\x03"):
-        test.take(data)
+        test.receive(data)
     assert test.result([False]) == (Heard(small=False, whole=False, stream=False),)

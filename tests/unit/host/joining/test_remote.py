@@ -18,11 +18,11 @@ from crmd.remote_access.files import UnusableFile
 from crmd.remote_access.machines import machine_context, member_context
 from host.joining import node_removal, remote_side
 from host.joining.invitation import Invitation
-from host.joining.machine import in_the_way_of_remote
+from host.joining.machine import remote_port_conflicts
 from host.joining.messages import Admitted, Joined, LetIn, Machine, Running, Welcome
 from host.joining.node_files import JoinFiles, shared_files
-from host.joining.remote_side import RemoteSide
-from host.joining.remote_visit import RemoteVisit
+from host.joining.remote_side import RemoteAdmission
+from host.joining.remote_visit import RemoteJoinSession
 from host.placing.system_files import REMOTE, units
 from ipc.directories import NodeDirectories
 from manage.actions.remote_machines import issue_for, provide_authority
@@ -58,8 +58,8 @@ class Site:
         backend.client = lambda: SimpleNamespace(state=lambda: self.state)
         return backend
 
-    def side(self, name: str = "db7", *, guest: bool = False) -> RemoteSide:
-        return RemoteSide(self.member, self.backend(), name, "127.0.0.1", guest=guest)
+    def side(self, name: str = "db7", *, guest: bool = False) -> RemoteAdmission:
+        return RemoteAdmission(self.member, self.backend(), name, "127.0.0.1", guest=guest)
 
     def join(self, name: str = "db7", *, guest: bool = False) -> Welcome:
         side = self.side(name, guest=guest)
@@ -176,17 +176,17 @@ def test_earlier_versions_on_either_side_are_refused(site: Site) -> None:
 
 def test_nothing_is_given_out_of_turn_and_who_leaves_early_leaves_no_trace(site: Site) -> None:
     with pytest.raises(Failure, match="expected LetIn"):
-        RemoteVisit(site.side(), Stranger(Running()), NEW).run()
+        RemoteJoinSession(site.side(), Stranger(Running()), NEW).run()
     stranger = Stranger(LetIn(()))
     with pytest.raises(ConnectionError):
-        RemoteVisit(site.side(), stranger, NEW).run()
+        RemoteJoinSession(site.side(), stranger, NEW).run()
     assert [type(message) for message in stranger.heard] == [Welcome, Admitted]
     assert Joined() not in stranger.heard
     assert site.cib.read_text() == TWO_NODES
 
 
 def test_the_invitation_gives_the_name_whatever_the_machine_calls_itself() -> None:
-    assert Invitation(b"s", 10, "db7", "remote").knock(b"s", "db7.example.org", 0) == ""
+    assert Invitation(b"s", 10, "db7", "remote").begin_attempt(b"s", "db7.example.org", 0) == ""
 
 
 def test_a_member_that_joins_later_is_given_the_authority(site: Site) -> None:
@@ -198,7 +198,7 @@ def test_a_member_that_joins_later_is_given_the_authority(site: Site) -> None:
 
 
 def test_a_port_that_is_taken_is_named(site: Site, tmp_path: Path) -> None:
-    (found,) = in_the_way_of_remote(site.port, tmp_path)
+    (found,) = remote_port_conflicts(site.port, tmp_path)
     assert "pacemaker_remote" in found.remedy
 
 
@@ -233,6 +233,6 @@ def test_what_is_for_members_is_refused_on_the_machine(site: Site, monkeypatch: 
 def test_a_member_that_goes_can_give_no_more_orders(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(node_removal.service, "enable", lambda wanted: True)
     monkeypatch.setattr(node_removal, "release", list)
-    node_removal.put_away(site.member)
+    node_removal.deconfigure(site.member)
     with pytest.raises(UnusableFile):
         member_context(site.member.config)

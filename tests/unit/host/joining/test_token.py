@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from host.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, NoToken
+from host.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, InvalidToken, JoinToken
 
 TOKEN = JoinToken(bytes(range(FINGERPRINT_BYTES)), bytes(range(100, 100 + SECRET_BYTES)))
 
@@ -21,7 +21,7 @@ def test_a_slip_is_told_before_anything_is_sent() -> None:
         (TOKEN.text[:-1] + "!", "characters that are in no token"),
         ("", "0 letters"),
     ):
-        with pytest.raises(NoToken, match=why):
+        with pytest.raises(InvalidToken, match=why):
             JoinToken.parse(text)
 
 

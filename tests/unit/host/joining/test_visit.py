@@ -21,7 +21,7 @@ from host.joining.messages import (
     TryPaths,
     Welcome,
 )
-from host.joining.visit import Visit
+from host.joining.visit import JoinSession
 from manage.ground.failure import Failure
 
 NEW = Machine("n2", "1", 0, ())
@@ -96,10 +96,10 @@ class Lock:
         self.released_after = list(self._cluster.done)
 
 
-def visited(cluster: Cluster, *messages: FromNew, holders=(), machine=NEW) -> tuple[Visit, Stranger]:
+def visited(cluster: Cluster, *messages: FromNew, holders=(), machine=NEW) -> tuple[JoinSession, Stranger]:
     stranger = Stranger(*messages)
     lock = Lock(cluster, *holders)
-    visit = Visit(cluster, stranger, machine, lambda: cluster.done.append("admit"), lock)  # type: ignore[arg-type]
+    visit = JoinSession(cluster, stranger, machine, lambda: cluster.done.append("admit"), lock)  # type: ignore[arg-type]
     with suppress(ConnectionError):
         visit.run()
     visit.end()
