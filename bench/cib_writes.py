@@ -31,8 +31,8 @@ from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.messages import ApplyCib, CibApplied, CibChanged, ClusterState
 from crmd.wire import decode_reply, encode
-from ipc.blocking import BlockingConnection
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection
 from lab.loopback import LoopbackCluster, free_port
 from lab.namespaces.node import COMMANDS, LabError
 

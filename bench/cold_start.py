@@ -18,7 +18,7 @@ from bench.ours import Ours
 from bench.peer import Peer, missing, versions
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms

@@ -32,22 +32,22 @@ from bench.figures import clean_up_on_sigterm, machine, say, table
 from bench.generated import mixed
 from cib.document import Document
 from cib.patches.patch import Create, Patch
-from console.answers.overview import overview
 from console.document_source import ConnectionStatus, LoadedCib, Outlined
 from console.page_thread import PageThread
-from console.picture import SnapshotCache
+from console.snapshot import SnapshotCache
+from console.view_models.overview import overview
 from console.web.application import application
-from console.web.guard import RequestGuard
-from console.web.own_login import ENTER, LocalAuthenticator
+from console.web.local_login import ENTER, LocalAuthenticator
+from console.web.request_guard import RequestGuard
 from crmd.messages import AskOutline, Outline
-from crmd.serving.outline import outline
-from manage.status.followed_document import IncrementalState
-from manage.status.live_parts import ControllerStatus
-from manage.status.recent_news import RecentEvents
-from pengine.collector import paused_gc
-from pengine.explain.service_values import Service
-from pengine.explain.services import services
-from pengine.local_zone import process_zone
+from crmd.serving.cluster_summary import outline
+from manage.status.controller_status import ControllerStatus
+from manage.status.incremental_state import IncrementalState
+from manage.status.recent_events import RecentEvents
+from pengine.explain.service_availability import services
+from pengine.explain.service_types import Service
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack

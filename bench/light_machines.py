@@ -14,11 +14,11 @@ from collections.abc import Iterator
 from functools import partial
 
 from crmd.daemon.event_loop import boottime_ms
-from crmd.daemon.link_stream import LinkStream
+from crmd.daemon.remote_node_stream import LinkStream
 from crmd.events import ExecutorConnected, FromExecutor, ToExecutor
-from crmd.remote_access.machines import machine_context
+from crmd.remote_access.remote_node_certificates import machine_context
 from crmd.remote_messages import Inspect, Secrets, ToolBytes, Trust
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lrmd.messages import (
     Accepted,
     AgentTraits,
@@ -34,8 +34,8 @@ from lrmd.messages import (
     ResourceTable,
 )
 from remoted.events import EndLink, Event, FromMember, LifeBegan, MemberGone, ToMember
-from remoted.listener import IncomingMessage, MemberListener, bind
 from remoted.machine import RemoteMachine
+from remoted.tls_listener import IncomingMessage, MemberListener, bind
 
 READY = "all listen"
 

@@ -35,7 +35,7 @@ from bench.peer_remoted import peer_remoted
 from cib.document import Document
 from cib.requests import Request
 from crmd.client import Client, ClientError
-from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE
+from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE
 from lab.namespaces.lab import NETWORK, Lab, available
 from lab.namespaces.node import INTERFACE, LabError
 from lab.namespaces.remote_machines import add_machine

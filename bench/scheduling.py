@@ -28,7 +28,7 @@ from bench.figures import clean_up_on_sigterm, machine, say, table
 from bench.generated import SITUATIONS, cluster, mixed, without
 from bench.peer import TOOLS, missing, versions
 from cib.document import Document
-from ipc.frames import FrameReader, encode_frame
+from ipc.transport.framing import FrameReader, encode_frame
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 from pengine.wire import ApplyPatch, LoadDocument, Outcome, Schedule, WorkerRequest, decode_reply, encode_request

@@ -12,10 +12,10 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from cib.access.carry_over import edit_filtered_copy
-from cib.access.changes import check_changes
-from cib.access.lists import Access, Subject, access_for
-from cib.access.reports import filter_error
+from cib.access.acls import Access, Subject, access_for
+from cib.access.error_filter import filter_error
+from cib.access.restricted_edits import edit_filtered_copy
+from cib.access.write_checks import check_changes
 from cib.document import Document
 from cib.editing import edits
 from cib.editing.query import query

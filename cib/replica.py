@@ -35,7 +35,7 @@ from cib.replica_messages import (
     Snapshot,
     Update,
 )
-from cib.replication.apart import (
+from cib.replication.background_work import (
     DocumentRead,
     Examined,
     PatchCopy,
@@ -44,6 +44,7 @@ from cib.replication.apart import (
     changes_only_configuration,
     read_document,
 )
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.replication.dry_run import WriteConditions
 from cib.replication.events import (
     TIMER_PREFIX,
@@ -64,15 +65,14 @@ from cib.replication.events import (
     WriteDone,
 )
 from cib.replication.history import HistoryPoint, Stamp
-from cib.replication.holding import ReplicaSettings, ReplicaState
-from cib.replication.open_writes import PendingWrite, PendingWrites
-from cib.replication.parts import ConfigurationParts
+from cib.replication.pending_writes import PendingWrite, PendingWrites
 from cib.replication.persister import RETRY_TIMER, Persister
+from cib.replication.replica_state import ReplicaSettings, ReplicaState
 from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
 from ipc import exit_codes
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 __all__ = ["Effect", "Event", "Replica", "ReplicaSettings", "StoreEffect", "StoreEvent"]
 

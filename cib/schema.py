@@ -11,11 +11,11 @@ from functools import cache
 
 import schemas
 from cib.document import Document
-from cib.grammar.explain import explain
-from cib.grammar.integrity import integrity
-from cib.grammar.relax_ng import cib_grammar
 from cib.tree.schema_versions import NONE, is_legacy_schema, schema_names
 from cib.tree.xml import Element, RelaxNg, shell_of
+from cib.validation.explain import explain
+from cib.validation.integrity import integrity
+from cib.validation.relax_ng import cib_grammar
 from cib.values.reports import Report
 
 RULES_DEEP = 8

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.requests import Request
 from cib.status import tag
-from cib.tree.name_values import BOOTSTRAP_OPTIONS
+from cib.tree.nvpairs import BOOTSTRAP_OPTIONS
 from cib.values.attribute_names import attribute_id
 
 

@@ -18,11 +18,11 @@ from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import serialise
 from cib.typed.changes import Change, classify
-from cib.typed.transient import PRIVATE
+from cib.typed.transient_node_attributes import PRIVATE
 from cib.values.attribute_names import attribute_id
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
-from ipc.digits import is_signed_number
+from ipc.text.integers import is_signed_number
 
 __all__ = [
     "Change",

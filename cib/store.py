@@ -25,8 +25,8 @@ import msgspec
 from cib.disk.archive_listing import ARCHIVE
 from cib.disk.files import Files
 from cib.disk.journal import JOURNAL, Journal, JournalEntry
-from cib.disk.moved_values import secret_pairs
-from cib.disk.start import (
+from cib.disk.secret_redaction import secret_pairs
+from cib.disk.startup_recovery import (
     DivergentDocument,
     DocumentOrigin,
     Start,
@@ -43,10 +43,10 @@ from cib.operations import Validator
 from cib.replication.events import Persist, Persisted, PersistFailed, StoreEffect, StoreEvent
 from cib.replication.history import HistoryPoint
 from cib.tree.xml import new_element
-from cib.typed.initial import empty_document
+from cib.typed.empty_cib import empty_document
 from cib.values.version import VERSION_ATTRIBUTES
-from ipc.decoding import from_json
-from ipc.note import Level, Note
+from ipc.log.record import Level, Note
+from ipc.transport.safe_decoding import from_json
 
 DOCUMENT = "cib.xml"
 RECORD = "cib.history"

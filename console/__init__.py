@@ -3,9 +3,9 @@
 - `privileged`: the root process, which authenticates users and opens controller connections for them.
 - `service`, `loopback`: the unprivileged web server of a node, and the single-user server for a file or report.
 - `web`: HTTP routes, templates and the event stream.
-- `console.answers`: the view models from which pages and JSON responses are built.
+- `console.view_models`: the view models from which pages and JSON responses are built.
 - `actions`, `drafts`, `history`, `what_if`: cluster actions, configuration editing, history and simulation.
-- `console.picture`: a snapshot of the cluster, with its status, findings and placement explanations.
+- `console.snapshot`: a snapshot of the cluster, with its status, findings and placement explanations.
 - `document_source`, `cluster_feed`: sources of the CIB, namely files, reports and the running cluster.
 - `page_thread`: the worker thread that reads the CIB and renders pages.
 

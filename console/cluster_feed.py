@@ -19,9 +19,9 @@ from cib.document import Document
 from console.document_source import ConnectionStatus, LoadedCib, Outlined
 from console.page_thread import PageThread
 from crmd.health_report import READ_HEALTH, HealthReport
-from crmd.incidents.files import NodeIncidents
 from crmd.incidents.last_drill import LAST_DRILL, Drilled, decode_drill_reply
 from crmd.incidents.records import Incident, merged
+from crmd.incidents.storage import NodeIncidents
 from crmd.messages import (
     AskClusterState,
     AskDisks,
@@ -50,15 +50,16 @@ from crmd.messages import (
 from crmd.wire import MalformedClientMessage, decode_reply, encode
 from heartbeat.messages import Status
 from host.health.assessment import about_divergences
-from ipc import exit_codes, unix
-from manage.ground.failure import Failure
+from ipc import exit_codes
+from ipc.transport import unix_sockets
+from manage.common.failure import Failure
 from manage.history.incidents import decode_incidents
 from manage.status.background_checks import NO_DC, decode_report, findings_in, not_run
+from manage.status.cib_subscription import CibSubscription
+from manage.status.controller_status import ControllerStatus, fencing_views
 from manage.status.finding import Finding
-from manage.status.live_parts import ControllerStatus, fencing_views
-from manage.status.sent_document import CibSubscription
-from pengine.explain.service_values import Service
-from pengine.local_zone import process_zone
+from pengine.explain.service_types import Service
+from pengine.local_timezone import process_zone
 
 TICK_S = 5.0
 """The interval between liveness checks of the controller."""
@@ -113,7 +114,7 @@ class ClusterFeed:
         self._fencing: FenceRecords | None = None
         self._messaging: Status | None = None
         self._is_asking = False
-        self._connection: unix.Connection | None = None
+        self._connection: unix_sockets.Connection | None = None
         self._seen = 0
         self._trouble, self._rc = "the cluster has not answered yet", exit_codes.DISCONNECT
         self._reading: asyncio.Future[bool] | None = None
@@ -241,7 +242,7 @@ class ClusterFeed:
         """Process replies until the connection ends, then raise Failure with the reason."""
         connected.setblocking(False)
         reader, writer = await asyncio.open_unix_connection(sock=connected)
-        connection = self._connection = unix.Connection(reader, writer)
+        connection = self._connection = unix_sockets.Connection(reader, writer)
         self._is_asking = False  # Requests on the previous connection will never be answered.
         self._is_subscribed = False
         pollers = (self._poll_state, self._ask_outlines, self._poll_incidents, self._poll_health)

@@ -13,7 +13,7 @@ from typing import Protocol
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.access.own_rights import Part
+from cib.access.rights_summary import Part
 from cib.document import Document
 from cib.errors import CibError
 from crmd.incidents.records import Incident
@@ -22,17 +22,17 @@ from heartbeat.messages import Status
 from host.health.assessment import A_FILE
 from ipc import exit_codes
 from manage.backend import Backend, FileBackend
-from manage.ground.failure import Failure
-from manage.ground.packing import read_file
-from manage.history.kept_inputs import saved_input, saved_inputs
+from manage.common.compression import read_file
+from manage.common.failure import Failure
+from manage.history.scheduler_inputs import saved_input, saved_inputs
 from manage.history.source import HistorySource, NodeLogs, open_source
+from manage.status.controller_status import ControllerStatus
 from manage.status.finding import Finding
-from manage.status.live_parts import ControllerStatus
-from manage.status.news import News
-from pengine.document.state import ClusterState as EngineState
-from pengine.explain.service_values import Service
-from pengine.local_zone import process_zone
-from pengine.run.working import Cluster
+from manage.status.patch_events import News
+from pengine.document.cluster_state import ClusterState as EngineState
+from pengine.explain.service_types import Service
+from pengine.local_timezone import process_zone
+from pengine.working_set.cluster_model import Cluster
 
 
 class Outlined(Struct, frozen=True):

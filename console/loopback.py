@@ -8,13 +8,13 @@ from pathlib import Path
 
 from uvicorn import Server
 
-from console.answers.findings import health
 from console.document_source import open_origin
 from console.page_thread import PageThread
-from console.picture import SnapshotCache
+from console.snapshot import SnapshotCache
+from console.view_models.findings import health
 from console.web.application import application
-from console.web.guard import RequestGuard
-from console.web.own_login import ENTER, LocalAuthenticator
+from console.web.local_login import ENTER, LocalAuthenticator
+from console.web.request_guard import RequestGuard
 from console.web.server import configuration
 
 ADDRESS = "127.0.0.1"

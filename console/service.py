@@ -1,7 +1,7 @@
 """The unprivileged web process of a node's console.
 
-The privileged process starts it with two JSON arguments, defined in `console.privileged.serving`. It drops privileges
-before it reads any network input, and exits when the privileged process does.
+The privileged process starts it with two JSON arguments, defined in `console.privileged.web_settings`. It drops
+privileges before it reads any network input, and exits when the privileged process does.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ from uvicorn import Server
 
 from console.page_thread import PageThread
 from console.privileged.client import PrivilegedClient
-from console.privileged.serving import InheritedDescriptors, WebSettings
+from console.privileged.web_settings import InheritedDescriptors, WebSettings
 from console.web import pages
 from console.web.application import application
-from console.web.below_path import UrlPrefixMiddleware
 from console.web.connection_limits import ConnectionLimits
-from console.web.guard import RequestGuard
 from console.web.listener import accept_connections
 from console.web.login import NodeAuthenticator
 from console.web.other_consoles import Peers, use_node_certificate
+from console.web.request_guard import RequestGuard
 from console.web.server import configuration
-from console.web.subjects import Subscriptions
+from console.web.subscriptions import Subscriptions
+from console.web.url_prefix import UrlPrefixMiddleware
 from crmd.remote_access.limits import block_of
 
 

@@ -6,17 +6,18 @@ A component puts its effects into an `outbox`, and the controller passes them to
 
 Where events are handled:
 
-- Membership change: `crmd.local_member`, `crmd.member.membership`, then `crmd.dc.register`
+- Membership change: `crmd.local_member`, `crmd.member.membership`, then `crmd.dc.node_states`
 - DC election: `crmd.member.election`, `crmd.member.accepted_dc`
 - Start or end of a DC's term: `crmd.dc_term`
-- Actions of a transition: `crmd.dc.execution`, `crmd.dc.fencing_orders`
+- Actions of a transition: `crmd.dc.action_execution`, `crmd.dc.fencing_requests`
 - Action requests and their results: `crmd.member.local_executor`, then `crmd.dc.results`
-- Remote node connections: `crmd.member.connections`, then `crmd.dc.remote`
-- Client requests: `crmd.serving.requests`, and `crmd.dc.tool_requests` if they need the DC
-- Private attributes: `crmd.serving.private_requests`, `crmd.dc.private_changes`, `crmd.member.private_attributes`
+- Remote node connections: `crmd.member.remote_connections`, then `crmd.dc.remote`
+- Client requests: `crmd.serving.requests`, and `crmd.dc.client_requests` if they need the DC
+- Private attributes: `crmd.serving.private_attribute_requests`, `crmd.dc.private_attribute_updates`,
+  `crmd.member.private_attributes`
 - CIB changes: `crmd.local_replica`
-- Abandoned live drills: `crmd.dc.drill_watch`
-- Node shutdown: `crmd.leaving`, `crmd.member.shutdown`
+- Abandoned live drills: `crmd.dc.abandoned_drills`
+- Node shutdown: `crmd.node_shutdown`, `crmd.member.local_resource_stop`
 - Timers: `crmd.timers`
 
 Subpackages, lowest layer first:
@@ -27,7 +28,7 @@ Subpackages, lowest layer first:
 - `crmd.remote_access`: remote administration over TLS
 - `crmd.member`: the components that run on every member
 - `crmd.dc`: the components that run only on the DC
-- `crmd.classic`: imports ha.cf and haresources
+- `crmd.classic_import`: imports ha.cf and haresources
 - `crmd.serving`: the client API server
 - `crmd.daemon`: the I/O shell
 

@@ -7,7 +7,7 @@ from cib.tree.xpath_cost import CostGuard
 from crmd.daemon.configuration_check import UnusableConfiguration, preview, problems
 from crmd.daemon.daemon import run
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 
 def main(arguments: list[str]) -> int:

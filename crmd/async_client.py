@@ -8,9 +8,9 @@ from crmd.client import WatchEvent, event_of
 from crmd.client_errors import NotConnected
 from crmd.messages import Subscribe
 from crmd.wire import decode_reply, encode
-from ipc import unix
-from ipc.blocking import DaemonUnreachable
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport import unix_sockets
+from ipc.transport.blocking_client import DaemonUnreachable
 
 
 class AsyncClient:
@@ -23,7 +23,7 @@ class AsyncClient:
     async def watch(self) -> AsyncIterator[WatchEvent]:
         """Yield changes like `Client.watch`. Raise `NotConnected` if the connection fails or closes."""
         try:
-            connection = await unix.connect(self._directories.crmd_socket)
+            connection = await unix_sockets.connect(self._directories.crmd_socket)
         except OSError as error:
             path = self._directories.crmd_socket
             raise NotConnected(str(DaemonUnreachable(path, error.strerror or str(error)))) from error

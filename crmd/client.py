@@ -62,10 +62,10 @@ from crmd.wire import MalformedClientMessage, decode_reply, encode
 from heartbeat.file_changes import FileChange
 from heartbeat.messages import Status
 from ipc import exit_codes
-from ipc.blocking import BlockingConnection, DaemonUnreachable, FramedSocket, Unreachable
 from ipc.bundle_mounts import ASKER_VARIABLE
-from ipc.directories import NodeDirectories
-from ipc.on_demand import on_demand
+from ipc.files.node_directories import NodeDirectories
+from ipc.lazy_import import on_demand
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable, FramedSocket, Unreachable
 
 if TYPE_CHECKING:
     from crmd.remote_access import client as remote

@@ -18,15 +18,15 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.replica import Replica
-from cib.replication.apart import DocumentRead, Examined, TriedOut
+from cib.replication.background_work import DocumentRead, Examined, TriedOut
 from cib.replication.dry_run import WriteConditions
 from cib.replication.events import TIMER_PREFIX, Persisted, PersistFailed, RoleChanged
-from crmd import advice
-from crmd.dc import emptying
+from crmd import notices
+from crmd.dc import draining_nodes
+from crmd.dc.client_requests import fencing_reply
 from crmd.dc.coordinator import Coordinator
 from crmd.dc.join import JOIN_TIMER
 from crmd.dc.outbox import Happened
-from crmd.dc.tool_requests import fencing_reply
 from crmd.dc_term import DcTerm, EarlierTerms
 from crmd.events import (
     ClientAsked,
@@ -61,7 +61,6 @@ from crmd.local_replica import (
     WriteEnded,
 )
 from crmd.member.accepted_dc import OfferVerdict
-from crmd.member.connections import SEARCH_TIMER
 from crmd.member.election import (
     VOTE_TIMER,
     Candidacy,
@@ -74,7 +73,8 @@ from crmd.member.election import (
 from crmd.member.follower import OFFER_TIMER, SILENCE_TIMER, LetGo
 from crmd.member.local_executor import RanHere, TableHere
 from crmd.member.local_fencer import FencingOver
-from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
+from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
+from crmd.member.remote_connections import SEARCH_TIMER
 from crmd.messages import (
     ClusterState,
 )
@@ -121,9 +121,9 @@ from heartbeat.messages import (
     ViewLost,
     Welcome,
 )
-from ipc.notice import OTHER, Notices
+from ipc.status_notices import OTHER, Notices
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from stonith.fencer import Fencer
 
 _PEER_TIMEOUTS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIMER)
@@ -247,9 +247,9 @@ class Controller:
     def _notices(self) -> Notices:
         """Return the status notices from this node's point of view."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
-        waiting_for = emptying.drain_notices(membership.draining, fencing=options.stonith_enabled)
-        waiting_for += advice.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
-        return dict.fromkeys(waiting_for, OTHER) | advice.cluster_notices(
+        waiting_for = draining_nodes.drain_notices(membership.draining, fencing=options.stonith_enabled)
+        waiting_for += notices.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
+        return dict.fromkeys(waiting_for, OTHER) | notices.cluster_notices(
             options,
             membership.settings,
             replace(membership.quorum, config_writes=self._allows_writes),

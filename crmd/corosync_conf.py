@@ -16,8 +16,8 @@ from pathlib import Path
 
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
-from ipc.note import Note
-from ipc.whole_files import replace_file
+from ipc.files.atomic_write import replace_file
+from ipc.log.record import Note
 
 PLACED = Path("/var/lib/pacekeeper/pacemaker-is-put-aside")
 """A marker file that exists while Pacekeeper's commands replace those of Corosync and Pacemaker on this machine."""

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from cib.replica_messages import Outcome
 from cib.typed.changes import classify
 from crmd.dc.abort_reasons import abort_for
+from crmd.dc.action_execution import PATIENCE_TIMER, Execution
 from crmd.dc.admission import GATE_TIMER
 from crmd.dc.coordinator import (
     BEAT_TIMER,
@@ -26,12 +27,11 @@ from crmd.dc.coordinator import (
     Hold,
 )
 from crmd.dc.dampening import DAMPEN_TIMER
-from crmd.dc.emptying import blocks_scheduling
-from crmd.dc.execution import PATIENCE_TIMER, Execution
-from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
-from crmd.dc.foreign_operations import FOREIGN_TIMER
+from crmd.dc.draining_nodes import blocks_scheduling
+from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.ha_cf_rollout import FILES_TIMER
-from crmd.dc.head_start import fencing_delay_ms
+from crmd.dc.inherited_operations import FOREIGN_TIMER
 from crmd.dc.join import JOIN_TIMER, Join
 from crmd.dc.outbox import (
     AdoptCib,
@@ -47,10 +47,10 @@ from crmd.dc.outbox import (
 )
 from crmd.dc.remote.nodes import REMOTE_TIMER
 from crmd.dc.remote.routes import Routes
-from crmd.dc.resets import ClusterFencingStatus
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
-from crmd.dc.withheld import WITHHELD_TIMER
+from crmd.dc.two_node_fencing_delay import fencing_delay_ms
+from crmd.dc.withheld_actions import WITHHELD_TIMER
 from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
 from crmd.local_member import LocalMember
 from crmd.local_replica import DcWrite, OthersChanged, dc_role
@@ -72,14 +72,14 @@ from crmd.peer_messages import (
     Term,
     VotersCommitted,
 )
-from crmd.recorded.result_places import runs
+from crmd.recorded.operation_history import runs
 from crmd.states import RECORDED, State
 from crmd.timers import Timer
 from heartbeat.messages import Member, Quorum, unheard
 from ipc import exit_codes
-from ipc.notice import Notices
-from ipc.patience import STRETCH_MAX
-from ipc.units import Milliseconds
+from ipc.pause_aware_timeout import STRETCH_MAX
+from ipc.status_notices import Notices
+from ipc.time_units import Milliseconds
 
 ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer | OfRemote
 
@@ -367,7 +367,7 @@ class DcTerm:
         self.coordinator.take_role()
 
     def on_nodes_draining(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
-        """Abort the transition if lost nodes are draining and fencing is disabled. See `crmd.dc.emptying`."""
+        """Abort the transition if lost nodes are draining and fencing is disabled. See `crmd.dc.draining_nodes`."""
         if nodes and not self._cib.options().stonith_enabled:
             self.coordinator.execution.abort(f"waiting for the resources on {', '.join(nodes)} to stop", now)
 

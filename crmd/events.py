@@ -2,8 +2,8 @@
 
 The shell performs effects in order. `CibPatched` and `CibReplaced` precede any `ToPolicyEngine` that depends on them,
 and `Persist` precedes the messages that report a change as stored. The replica's storage (`cib.store`) and validation
-(`cib.replication.apart`) effects are passed through unchanged. They run in order outside the event loop, and their
-results return as events.
+(`cib.replication.background_work`) effects are passed through unchanged. They run in order outside the event loop, and
+their results return as events.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ import msgspec
 from cib.configuration import MachineAddress
 from cib.patchset import Patch
 from cib.replica import StoreEffect, StoreEvent
-from cib.replication.apart import BackgroundResult, BackgroundWork
+from cib.replication.background_work import BackgroundResult, BackgroundWork
 from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
 from crmd.remote_messages import MachineToMember, MemberToMachine
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
-from ipc.note import Note
-from ipc.notice import Notices
+from ipc.log.record import Note
+from ipc.status_notices import Notices
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import ControllerToExecutor, ExecutorToController
 from pengine.graph import Busy, Graph
@@ -80,11 +80,11 @@ class ClientAsked(msgspec.Struct, frozen=True, tag=True):
     """The number that the I/O shell assigned to the connection."""
     request: ClientRequest
     user: str = ""
-    """The user whose ACLs apply, formatted by `cib.access.lists.Subject`. Empty for root and the cluster user."""
+    """The user whose ACLs apply, formatted by `cib.access.acls.Subject`. Empty for root and the cluster user."""
     program: str = "tool"
     """The client's program name, which the CIB records as the origin of a change."""
     asker: str = ""
-    """A description of the client for the log and the fencing history (`crmd.asker`)."""
+    """A description of the client for the log and the fencing history (`crmd.requester`)."""
 
 
 class WallClock(msgspec.Struct, frozen=True, tag=True):

@@ -7,7 +7,7 @@ import contextlib
 import signal
 from collections.abc import Sequence
 
-from ipc.output import sighup_blocked
+from ipc.log.rotation import sighup_blocked
 
 
 class HelperProcess:

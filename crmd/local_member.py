@@ -24,29 +24,28 @@ from crmd.events import (
     ToClient,
     ToHeartbeat,
 )
-from crmd.leaving import NodeShutdown
 from crmd.local_replica import (
     CibEffect,
     LocalReplica,
     dc_role,
     member_role,
 )
-from crmd.member.connections import LINK_BEAT_TIMER, Connections
-from crmd.member.device_queries import DeviceQueries
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
     Candidacy,
     Election,
     ElectionEffect,
 )
+from crmd.member.fence_device_queries import DeviceQueries
 from crmd.member.fencing_checks import FencingChecks
 from crmd.member.follower import OFFER_TIMER, Follower, LetGo
+from crmd.member.ha_cf_changes import LocalFiles
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer
-from crmd.member.local_files import LocalFiles
+from crmd.member.local_resource_stop import LEAVE_TIMER, LOCAL_STOP_TIMER
 from crmd.member.membership import KnownMembership, describe_view
-from crmd.member.pings import PING_TIMER, Pings
-from crmd.member.shutdown import LEAVE_TIMER, LOCAL_STOP_TIMER
+from crmd.member.reachability_probes import PING_TIMER, Pings
+from crmd.member.remote_connections import LINK_BEAT_TIMER, Connections
 from crmd.messages import (
     CheckFencing,
     Errand,
@@ -57,6 +56,7 @@ from crmd.messages import (
     QueryPrivate,
     UpdateAttribute,
 )
+from crmd.node_shutdown import NodeShutdown
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
     FENCING_CHECKS,
@@ -82,9 +82,9 @@ from crmd.peer_messages import (
     TryToReach,
     Vote,
 )
-from crmd.recorded import remote_use
+from crmd.recorded import remote_feature_set
 from crmd.recorded.cib_view import CibView
-from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
+from crmd.serving.private_attribute_requests import PRIVATE_TIMER, PrivateRequests
 from crmd.serving.requests import ToolRequests, ToolWrite
 from crmd.states import FsaInput, State
 from crmd.timers import Timer, TimerOwner
@@ -97,8 +97,8 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc import exit_codes
-from ipc.note import Level
-from ipc.units import Milliseconds
+from ipc.log.record import Level
+from ipc.time_units import Milliseconds
 from lrmd.messages import Ran
 from stonith.events import WatchdogPromise
 from stonith.fencer import Fencer
@@ -147,7 +147,7 @@ class LocalMember:
         self.membership = membership = KnownMembership()
         self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
-        self.election.goes_ahead = lambda: remote_use.is_declared(cib)
+        self.election.goes_ahead = lambda: remote_feature_set.is_declared(cib)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
         links = count(1)
         self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)

@@ -12,7 +12,7 @@ from cib.document import Document
 from cib.patches.patch import Patch
 from cib.replica import Replica
 from cib.replica_messages import Decided, Outcome, ReplicaMessage, Settled
-from cib.replication.apart import BackgroundResult, Examine, PatchCopy, ReadDocument, TryOut
+from cib.replication.background_work import BackgroundResult, Examine, PatchCopy, ReadDocument, TryOut
 from cib.replication.events import (
     Adopt,
     Adopted,
@@ -41,9 +41,9 @@ from crmd.peer_messages import OfReplica, Term
 from crmd.recorded.cib_view import CibView
 from crmd.serving.requests import ToolWrite
 from heartbeat.messages import Quorum
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 # Origins of writes
 

@@ -8,8 +8,8 @@ import threading
 from datetime import datetime
 from typing import TextIO
 
-from ipc.note import Level, Note, render
-from ipc.system_log import FACILITY_VARIABLE, SystemLog
+from ipc.log.record import Level, Note, render
+from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 
 MAX_WAITING = 10_000
 """The maximum number of queued lines. Further lines are counted and dropped."""

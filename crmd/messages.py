@@ -8,12 +8,12 @@ from typing import Literal
 
 import msgspec
 
-from cib.access.own_rights import Part
+from cib.access.rights_summary import Part
 from cib.requests import Request as CibRequest
 from cib.requests import Write
 from heartbeat.file_changes import FileChange, FilesTaken
 from heartbeat.messages import Status
-from ipc.notice import Topic
+from ipc.status_notices import Topic
 from stonith.messages import DeviceAnswer, FencingState
 from stonith.messages import FenceRecord as KeptRecord
 
@@ -263,7 +263,7 @@ class LookAround(msgspec.Struct, frozen=True, tag=True):
 class ReadIncidents(msgspec.Struct, frozen=True, tag=True):
     """Read a member's incident records. Requires read access to the whole CIB.
 
-    Answered with Output, which holds `crmd.incidents.files.NodeIncidents` as zlib-compressed JSON.
+    Answered with Output, which holds `crmd.incidents.storage.NodeIncidents` as zlib-compressed JSON.
     """
 
     id: int
@@ -561,7 +561,7 @@ class Outline(msgspec.Struct, frozen=True, tag=True):
     xml: bytes = b""
     """The abridged CIB from `Document.to_outline_bytes`."""
     services: bytes = b""
-    """The latest service states (`pengine.explain.service_values.Service`), encoded as MessagePack."""
+    """The latest service states (`pengine.explain.service_types.Service`), encoded as MessagePack."""
     state: str = ""
     """The CIB version from which `services` was computed."""
 

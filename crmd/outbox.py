@@ -13,7 +13,7 @@ import msgspec
 from crmd.events import Effect
 from crmd.peer_messages import PeerMessage
 from crmd.timers import Timer
-from ipc.note import Level, Note
+from ipc.log.record import Level, Note
 
 
 class Say(msgspec.Struct, frozen=True, tag=True):

@@ -18,15 +18,15 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from cib.disk.archive_listing import ARCHIVE
-from cib.disk.start import file_errors
+from cib.disk.startup_recovery import file_errors
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import Validator
 from cib.store import DOCUMENT, Store
 from crmd.corosync_conf import PLACED
-from ipc.limits import limits_of
-from ipc.note import Note
-from ipc.whole_files import replace_file
+from ipc.files.atomic_write import replace_file
+from ipc.log.record import Note
+from ipc.size_limits import limits_of
 
 DIRECTORY = Path("/var/lib/pacemaker/cib")
 SIGNATURE = f"{DOCUMENT}.sig"

@@ -18,8 +18,8 @@ from cib.replication.history import HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import Deaf, Member
-from ipc.decoding import msgpack_decoder
-from ipc.notice import Topic
+from ipc.status_notices import Topic
+from ipc.transport.safe_decoding import msgpack_decoder
 from lrmd.messages import Finished, Operation, OrderStamp, ResourceTable
 from stonith.messages import FencerMessage
 
@@ -323,7 +323,7 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
     request: ClientRequest
     user: str
     asker: str = ""
-    """A description of the client (`crmd.asker`). Older releases leave it empty."""
+    """A description of the client (`crmd.requester`). Older releases leave it empty."""
 
 
 class ForwardAnswer(msgspec.Struct, frozen=True, tag=True):

@@ -12,15 +12,15 @@ from pathlib import Path
 
 import msgspec
 
-from crmd.classic.fencing import FencingProblem, convert_line
-from crmd.classic.files import can_fence_with, finder_of, parameter_files, status_reader_of
-from crmd.classic.haresources import ResourceLine, read_haresources
-from crmd.classic.primitives import convert
+from crmd.classic_import.fencing import FencingProblem, convert_line
+from crmd.classic_import.files import can_fence_with, finder_of, parameter_files, status_reader_of
+from crmd.classic_import.haresources import ResourceLine, read_haresources
+from crmd.classic_import.primitives import convert
 from crmd.daemon.configuration_check import cib_problems
-from heartbeat.config.classic_lines import StonithLine
-from ipc.directories import NodeDirectories
-from ipc.problems import Problem, has_errors, render
-from lrmd.classes.classic_plugins import PACKAGE
+from heartbeat.config.cib_import_settings import StonithLine
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.config_problems import Problem, has_errors, render
+from lrmd.classes.legacy_stonith_plugins import PACKAGE
 
 
 def main(arguments: list[str], given: bytes = b"") -> int:

@@ -6,9 +6,9 @@ from enum import Enum
 
 import msgspec
 
-from ipc.patience import LATE_MS, STEP_MS_MAX, STRETCH_MAX
+from ipc.pause_aware_timeout import LATE_MS, STEP_MS_MAX, STRETCH_MAX
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 
 
 class TimerOwner(Enum):

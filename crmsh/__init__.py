@@ -1,6 +1,6 @@
 """The crm shell and the command-line tools. They parse arguments and print; `manage` and `host` do the work.
 
-- `crmsh.caller`: a command's arguments, environment, standard streams and preferences.
+- `crmsh.invocation`: a command's arguments, environment, standard streams and preferences.
 - `tools`: one module for each command-line tool.
 - `warm`: pre-forked processes that keep the tools loaded.
 - `help`: the texts and the search of `crm help`.

@@ -11,24 +11,24 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from heartbeat.by_systemd import notify
-from heartbeat.checks import check_files
-from heartbeat.config.engine import record_engine, recorded_engine
-from heartbeat.config.log_places import agents_log, facility_of, logfile_of
-from heartbeat.corosync.running import RingUnusable, query_ring
+from heartbeat.config.cluster_stack import record_engine, recorded_engine
+from heartbeat.config.log_destinations import agents_log, facility_of, logfile_of
+from heartbeat.corosync.runtime_config import RingUnusable, query_ring
+from heartbeat.daemon.base_daemon import LocalNode
+from heartbeat.daemon.corosync_stack import CorosyncDaemon
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.loop import HeartbeatDaemon
-from heartbeat.daemon.on_corosync import CorosyncDaemon
-from heartbeat.daemon.shell import LocalNode
+from heartbeat.daemon.native_stack import HeartbeatDaemon
 from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.lock_file import take_lock
+from heartbeat.preflight_checks import check_files
 from heartbeat.realtime import release_large_blocks_eagerly
-from heartbeat.supervision.children import CommandOf
-from ipc.directories import NodeDirectories
+from heartbeat.supervision.child_processes import CommandOf
+from heartbeat.systemd_unit import notify
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.log.rotation import OUTPUT_VARIABLE, reopen_output
+from ipc.log.syslog import FACILITY_VARIABLE
 from ipc.module_command import module_command
-from ipc.note import Note
-from ipc.output import OUTPUT_VARIABLE, reopen_output
-from ipc.system_log import FACILITY_VARIABLE
 
 NOT_CONFIGURED = 6
 FAILED = 1

@@ -6,8 +6,8 @@ import sys
 from pathlib import Path
 
 from heartbeat.config.links import UDP_PORT_DEFAULT
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
 
 OK, FAILED, NO_PERMISSION = 0, 1, 4

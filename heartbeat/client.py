@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator
 import msgspec
 
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController, Status, StatusQuery
-from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.supervision import Attach
+from ipc.transport import unix_sockets
 
 RETRY_S = 0.05
 STATUS_S = 5.0
@@ -21,7 +21,7 @@ _decode = msgspec.msgpack.Decoder(HeartbeatToController).decode
 class HeartbeatClient:
     """The controller's connection to the heartbeat daemon. If `events` ends, the daemon has died."""
 
-    def __init__(self, connection: unix.Connection) -> None:
+    def __init__(self, connection: unix_sockets.Connection) -> None:
         self._connection = connection
 
     @classmethod
@@ -29,7 +29,7 @@ class HeartbeatClient:
         """Connect and attach as crmd, retrying indefinitely. Use `asyncio.timeout` to limit the wait."""
         while True:
             try:
-                connection = await unix.connect(directories.heartbeat_socket)
+                connection = await unix_sockets.connect(directories.heartbeat_socket)
             except OSError:
                 await asyncio.sleep(RETRY_S)
                 continue
@@ -55,7 +55,7 @@ async def ask_status(directories: NodeDirectories) -> Status | None:
     """Query the heartbeat daemon's status over a new connection. Return None if it does not respond."""
     try:
         async with asyncio.timeout(STATUS_S):
-            connection = await unix.connect(directories.heartbeat_socket)
+            connection = await unix_sockets.connect(directories.heartbeat_socket)
             try:
                 connection.send(_encode(StatusQuery()))
                 return msgspec.msgpack.decode(await connection.receive() or b"", type=Status)

@@ -7,9 +7,9 @@ from typing import TypeVar
 import msgspec
 
 from heartbeat.file_changes import FilesTaken
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 ANSWER_S_MAX = 20.0
 """The query timeout. It is short because administrators also restart nodes when the cluster is unresponsive."""

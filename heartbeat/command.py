@@ -15,22 +15,22 @@ from typing import TextIO, TypeVar
 
 import msgspec
 
-from heartbeat import arbiter_command, by_systemd
-from heartbeat.checks import check_all
+from heartbeat import arbiter_command, systemd_unit
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
-from heartbeat.config.comparison import describe_reload
 from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync import service
-from heartbeat.corosync.running import RingUnusable
+from heartbeat.config.reload_diff import describe_reload
+from heartbeat.corosync import service_control
+from heartbeat.corosync.runtime_config import RingUnusable
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
+from heartbeat.preflight_checks import check_all
 from heartbeat.realtime import starved_ms
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
+from ipc.access.permission_denied import NotPermitted
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
-from ipc.refusal import NotPermitted
+from ipc.text.integers import is_number
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 Answer = TypeVar("Answer", Status, Stopped, FilesTaken)
 
@@ -222,9 +222,9 @@ def _arbiter(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _after_exit(_options: argparse.Namespace, directories: NodeDirectories) -> int:
-    from heartbeat.daemon import after_exit  # noqa: PLC0415 - other actions do not need the daemon's modules
+    from heartbeat.daemon import crash_cleanup  # noqa: PLC0415 - other actions do not need the daemon's modules
 
-    return after_exit.run(directories)
+    return crash_cleanup.run(directories)
 
 
 def _directories(options: argparse.Namespace) -> NodeDirectories:
@@ -294,7 +294,7 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if options.foreground:
         os.chdir("/")
         os.execve(command[0], command, environment)
-    if by_systemd.manages_node(directories, otherwise=bool(options.node or options.bind)):
+    if systemd_unit.manages_node(directories, otherwise=bool(options.node or options.bind)):
         return _start_by_systemd(directories)
     return _start_in_background(command, environment, directories)
 
@@ -304,7 +304,7 @@ def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -
     config = read_ha_cf(directories.config / "ha.cf", _node(options)).config
     try:
         if config is not None and config.engine == "corosync":
-            service.start_for(_node(options))
+            service_control.start_for(_node(options))
     except (OSError, RingUnusable) as error:
         _print_error(f"heartbeat: {error}\nheartbeat: nothing was started")
         return NOT_CONFIGURED if isinstance(error, RingUnusable) else FAILED
@@ -312,7 +312,7 @@ def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -
 
 
 def _start_by_systemd(directories: NodeDirectories) -> int:
-    if reason := by_systemd.run_systemctl("start", by_systemd.UNIT):
+    if reason := systemd_unit.run_systemctl("start", systemd_unit.UNIT):
         _print_error(f"heartbeat: {reason}")
         return FAILED
     running = _query_status(directories)
@@ -413,7 +413,7 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
         unit = _unit_of(running)
         is_for_systemd = unit is not None and unit.control_pid == os.getpid()
         # Restart the unit only after connecting. Otherwise the stop request could reach the new daemon.
-        if restarts_unit and (reason := by_systemd.run_systemctl("--no-block", "restart", by_systemd.UNIT)):
+        if restarts_unit and (reason := systemd_unit.run_systemctl("--no-block", "restart", systemd_unit.UNIT)):
             _print_error(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
             return FAILED
         _send_request(connection, StopNode("heartbeat stop"))
@@ -426,16 +426,16 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
         return FAILED
     if unit is not None and not is_for_systemd:
         # systemd would ignore a start that is requested before it has noticed the exit.
-        by_systemd.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
+        systemd_unit.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
     _print(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
     if stopped.left_running:
         _print(f"left running, because they are not managed now: {', '.join(stopped.left_running)}")
     return OK
 
 
-def _unit_of(running: Status | None) -> by_systemd.Unit | None:
+def _unit_of(running: Status | None) -> systemd_unit.Unit | None:
     """Return the state of the daemon's systemd unit, or None if systemd did not start the daemon."""
-    unit = by_systemd.query_unit()
+    unit = systemd_unit.query_unit()
     return unit if running is not None and unit.main_pid == running.pid else None
 
 
@@ -467,8 +467,8 @@ def _extend_stop_timeout(directories: NodeDirectories, granted_s: float) -> bool
 
     During a shutdown this extension is the last one, so the daemon is sent the deadline.
     """
-    by_systemd.extend_timeout(granted_s)
-    if not by_systemd.is_shutting_down():
+    systemd_unit.extend_timeout(granted_s)
+    if not systemd_unit.is_shutting_down():
         return False
     within_ms = round(granted_s * 1000 * SHARE_OF_NODE)
     with (
@@ -499,7 +499,7 @@ def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if result != OK:
         _print_error("heartbeat: nothing was stopped")
         return result
-    if by_systemd.manages_node(directories, otherwise=bool(options.node or options.bind)) and _unit_of(
+    if systemd_unit.manages_node(directories, otherwise=bool(options.node or options.bind)) and _unit_of(
         _query_status(directories)
     ):
         # Use a single systemd job. It continues if this command dies, for example in an SSH session to a virtual IP
@@ -523,10 +523,10 @@ def _check_restart(directories: NodeDirectories) -> int:
 
 
 def _wait_for_start(directories: NodeDirectories) -> int:
-    by_systemd.wait_while(lambda unit: bool(unit.job))
+    systemd_unit.wait_while(lambda unit: bool(unit.job))
     running = _query_status(directories)
     if running is None:
-        _print_error(f"heartbeat: the daemon did not restart; run 'systemctl status {by_systemd.UNIT}' for details")
+        _print_error(f"heartbeat: the daemon did not restart; run 'systemctl status {systemd_unit.UNIT}' for details")
         return FAILED
     _print(f"heartbeat is started on {running.node} (pid {running.pid})")
     return OK

@@ -46,9 +46,9 @@ from heartbeat.supervision.events import (
 )
 from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 from heartbeat.timing import Timing
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 
 class DurableState(msgspec.Struct, frozen=True):

@@ -1,13 +1,13 @@
 """Messages that change a node's configured peers, addresses, keys and timeouts, and that report its state.
 
-They are independent of the file syntax. New keys are encrypted for each recipient (`heartbeat.crypto.key_box`).
+They are independent of the file syntax. New keys are encrypted for each recipient (`heartbeat.crypto.key_wrapping`).
 """
 
 from typing import Literal
 
 import msgspec
 
-from ipc.problems import Severity
+from ipc.text.config_problems import Severity
 
 
 class AddNode(msgspec.Struct, frozen=True, tag=True):

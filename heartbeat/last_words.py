@@ -6,7 +6,7 @@ it repeatedly announces that the node is draining until the executor exits, and 
 stopped.
 
 If the executor has died too, this process starts another one to run the stops. If this process is also killed,
-`heartbeat.daemon.after_exit` continues from the saved plan.
+`heartbeat.daemon.crash_cleanup` continues from the saved plan.
 
 While this process holds its lock, a new daemon starts neither an incarnation nor an executor. The announcements and the
 executor's lock therefore always refer to the crashed incarnation.
@@ -24,16 +24,16 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
+from heartbeat.crash_announcement_plan import DISMISSAL, QUICK_MS, CrashAnnouncementPlan, pauses_ms
+from heartbeat.daemon.crash_plan_file import SavedPlan, discard_plan, save_plan
 from heartbeat.daemon.orphaned_resources import POLL_MS, OrphanedResources
-from heartbeat.daemon.saved_plan import SavedPlan, discard_plan, save_plan
-from heartbeat.last_words_plan import DISMISSAL, QUICK_MS, CrashAnnouncementPlan, pauses_ms
 from heartbeat.network.interfaces import SocketAddress, socket_address
 from heartbeat.network.link_sender import open_send_socket
 from heartbeat.packets import Remains
 from heartbeat.realtime import become_realtime, boot_clock
-from ipc.directories import NodeDirectories
-from ipc.note import Level, Note, render
-from ipc.output import follow_rotation
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Level, Note, render
+from ipc.log.rotation import follow_rotation
 
 Transport = Callable[[bytes], None]
 """A function that sends an announcement by another transport than the plan's links."""

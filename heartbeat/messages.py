@@ -7,7 +7,7 @@ import msgspec
 
 from heartbeat.file_changes import FilesTaken, NarrowPath, RefusedSender, TakeFiles
 from ipc.supervision import Attach, SupervisorToChild
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 Engine = Literal["heartbeat", "corosync"]
 """The cluster stack: the native protocol or Corosync."""

@@ -22,7 +22,6 @@ from heartbeat.events import (
     Reconfigured,
     SendDatagram,
 )
-from heartbeat.layer import Lifecycle, MessagingLayer
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -42,11 +41,11 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
 )
+from heartbeat.messaging_layer import Lifecycle, MessagingLayer
 from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
-from heartbeat.quorum.self_reset import ResetPromise
 from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
 from heartbeat.quorum.state import QuorumState
-from heartbeat.session.delivery import Session
+from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import (
     CloseLink,
     LifeChanged,
@@ -59,6 +58,7 @@ from heartbeat.session.messages import (
     SessionEvent,
     StreamBroken,
 )
+from heartbeat.session.reliable_delivery import Session
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
     ChildAttached,
@@ -71,19 +71,19 @@ from heartbeat.supervision.events import (
     StopNodeAsked,
     ToController,
 )
-from heartbeat.tiebreak.evidence import Tiebreakers
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from heartbeat.timing import FEW_PEERS, Timing
-from heartbeat.views.announcer import EARLY_TIMER, AdvertisedState, Announcer, HeartbeatExtras
-from heartbeat.views.detector import TIMER_PREFIX as DETECTOR_TIMERS
-from heartbeat.views.detector import Detector
-from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
+from heartbeat.views.draining_peers import TIMER_PREFIX as EMPTYING_TIMERS
+from heartbeat.views.failure_detector import TIMER_PREFIX as DETECTOR_TIMERS
+from heartbeat.views.failure_detector import Detector
+from heartbeat.views.heartbeat_sender import EARLY_TIMER, AdvertisedState, Announcer, HeartbeatExtras
 from heartbeat.views.membership import BOUND_TIMER, Dropped, Membership, MembershipEffect
-from heartbeat.views.versions import IncompatiblePeers, is_understood, why_to_leave
-from heartbeat.views.view_change import Installed
-from ipc.limits import MESSAGE_BYTES_MAX
-from ipc.note import Note
+from heartbeat.views.membership_change import Installed
+from heartbeat.views.protocol_versions import IncompatiblePeers, is_understood, why_to_leave
+from ipc.log.record import Note
+from ipc.size_limits import MESSAGE_BYTES_MAX
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 HEARTBEAT_TIMER = "heartbeat.next"
 GOODBYE_TIMER = "node.goodbye"

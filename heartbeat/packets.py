@@ -71,7 +71,7 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     resets_after_ms: int = 0
     """The timeout of the watchdog with which the sender promises to reset itself when isolated, or 0.
 
-    See `heartbeat.quorum.self_reset`.
+    See `heartbeat.quorum.watchdog_fencing`.
     """
     answers: tuple[int, ...] = ()
     """The latest sequence number received from each peer in `hears`, or 0 if the sender may be excluding that peer.
@@ -86,7 +86,9 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     """The sender's view has quorum."""
     oldest: int = 1
     newest: int = 1
-    """The upper end of the range of protocol versions that the sender supports (`heartbeat.views.versions`)."""
+    """The upper end of the range of protocol versions that the sender supports
+    (`heartbeat.views.protocol_versions`).
+    """
 
     @property
     def is_goodbye(self) -> bool:

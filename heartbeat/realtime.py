@@ -5,8 +5,8 @@ import os
 import resource
 import time
 
-from ipc.note import Note
-from ipc.units import Milliseconds
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 
 PRIORITY_DEFAULT = 10
 

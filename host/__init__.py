@@ -2,9 +2,9 @@
 
 | Module | Purpose |
 |---|---|
-| `placing` | installs files, systemd units and commands, also alongside Pacemaker or crmsh |
+| `install` | installs files, systemd units and commands, also alongside Pacemaker or crmsh |
 | `joining` | checks machines and adds them to a cluster |
-| `adopting` | migrates a running node from Pacemaker or Heartbeat, and back |
+| `adoption` | migrates a running node from Pacemaker or Heartbeat, and back |
 | `backups` | backs up a cluster to one file and restores it on new machines |
 | `corosync` | configures and controls Corosync |
 | `health` | checks the health of the cluster and its machines |

@@ -41,8 +41,8 @@ TOOLS = WARM_TOOLS | {
     "dlm_stonith": "crmsh.tools.dlm_stonith:main",
     "hb_addnode": "crmsh.shell.hb_nodes:main_add",
     "hb_delnode": "crmsh.shell.hb_nodes:main_delete",
-    "hb_standby": "crmsh.tools.hb_moves:main_standby",
-    "hb_takeover": "crmsh.tools.hb_moves:main_takeover",
+    "hb_standby": "crmsh.tools.hb_standby_takeover:main_standby",
+    "hb_takeover": "crmsh.tools.hb_standby_takeover:main_takeover",
 }
 """All tools, including those for which start-up time is insignificant."""
 COMMANDS = TOOLS | {
@@ -52,10 +52,10 @@ COMMANDS = TOOLS | {
 }
 HOST_COMMANDS = {
     "console": "console.privileged.__main__:main",
-    "install": "crmsh.tools.placing:main_install",
-    "uninstall": "crmsh.tools.placing:main_uninstall",
-    "place": "crmsh.tools.placing:main_place",
+    "install": "crmsh.tools.installation_commands:main_install",
+    "uninstall": "crmsh.tools.installation_commands:main_uninstall",
+    "place": "crmsh.tools.installation_commands:main_place",
     "reopen-logs": "crmsh.tools.reopen_logs:main",
-    "take-back": "crmsh.tools.placing:main_take_back",
+    "take-back": "crmsh.tools.installation_commands:main_take_back",
 }
 """The subcommands of `pacekeeper` that are not commands of their own, such as `pacekeeper place`."""

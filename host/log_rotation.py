@@ -10,15 +10,15 @@ import signal
 
 import msgspec
 
-from crmd.remote_access.machines import is_remote_machine
-from heartbeat.checks import running_status
+from crmd.remote_access.remote_node_certificates import is_remote_machine
 from heartbeat.file_changes import FilesTaken, TakeFiles
-from host.joining import remote_service
+from heartbeat.preflight_checks import running_status
+from host.joining import remoted_control
 from ipc import exit_codes
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.directories import NodeDirectories
-from ipc.refusal import NotPermitted
-from manage.ground.failure import Failure
+from ipc.access.permission_denied import NotPermitted
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+from manage.common.failure import Failure
 
 ANSWER_S_MAX = 60.0
 
@@ -27,7 +27,7 @@ def reopen_logs(directories: NodeDirectories) -> None:
     """Reopen the logs of the member or remote node, if one runs here. Raises Failure, OSError."""
     if not is_remote_machine(directories.config):
         _reopen_on_member(directories)
-    elif pid := remote_service.process(directories):
+    elif pid := remoted_control.process(directories):
         os.kill(pid, signal.SIGHUP)
 
 

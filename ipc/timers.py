@@ -2,7 +2,7 @@
 
 import msgspec
 
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 
 class SetTimer(msgspec.Struct, frozen=True, tag=True):

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import msgspec
 
-from ipc.directories import RUN_VARIABLE, NodeDirectories
+from ipc.files.node_directories import RUN_VARIABLE, NodeDirectories
 from lab import console
 from lab.namespaces.node import COMMANDS, LabError
 from lab.outage import Recording

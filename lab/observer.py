@@ -11,7 +11,7 @@ from cib.errors import CibError
 from cib.patchset import Patch, apply_patch
 from crmd.client import Client, ClientError
 from crmd.messages import CibContent, ClusterState
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lab.probe import boottime_ms
 from pengine.scheduler import schedule
 from pengine.unpack import unpack

@@ -1,12 +1,14 @@
-"""`python -m lrmd`: the executor of this node. Directories come from the environment (see ipc.directories)."""
+"""`python -m lrmd`: the executor of this node. Directories come from the environment (see
+ipc.files.node_directories).
+"""
 
 import asyncio
 import sys
 
-from ipc.directories import NodeDirectories
-from ipc.ordinary import give_up_realtime
-from ipc.output import follow_rotation
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rotation import follow_rotation
 from ipc.supervision import STOP_ALL_OPTION
+from ipc.system.process_priority import give_up_realtime
 from lrmd.agent_environment import inherited
 from lrmd.daemon import EXIT_LOCKED, ExecutorDaemon, take_lock
 

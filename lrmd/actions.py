@@ -1,6 +1,6 @@
 """Classifies agent actions by their effect on a resource, and interprets their exit codes."""
 
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
 
 CHANGES_STATE = frozenset(

@@ -6,11 +6,11 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from ipc.output import OUTPUT_VARIABLE
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rotation import OUTPUT_VARIABLE
+from ipc.text.integers import is_number
+from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
-from lrmd.outcome import printable
 
 EXIT_REASON_PREFIX = "ocf-exit-reason:"
 DEFAULT_OCF_ROOT = "/usr/lib/ocf"

@@ -14,12 +14,12 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from ipc.credentials import Credentials
-from ipc.output import sighup_blocked
+from ipc.access.peer_credentials import Credentials
+from ipc.log.rotation import sighup_blocked
 from lrmd.agent_environment import EXIT_REASON_PREFIX
-from lrmd.agent_requests import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, AgentCommand
 from lrmd.classes.agent_class import Launch
 from lrmd.containers.read_only_python import read_only_python
+from lrmd.worker_protocol import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, AgentCommand
 
 OUTPUT_BYTES = 4096
 """The number of trailing bytes kept from stdout and from stderr. The last exit reason is always kept too."""

@@ -7,12 +7,12 @@ without capabilities and without access to stashed secrets. These requests bypas
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from ipc.credentials import Credentials
-from ipc.permissions import Privilege, may
-from ipc.secret_files import MARK
-from ipc.unix import Connection
+from ipc.access.peer_credentials import Credentials
+from ipc.access.permission_table import Privilege, may
+from ipc.access.secret_files import MARK
+from ipc.transport.unix_sockets import Connection
+from lrmd.agent_finder import AgentFinder
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, ProcessEnd
-from lrmd.agents import AgentFinder
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.messages import Agents, ExecutorToController, ListAgents, OcfExit, Operation, OperationStatus, Ran, RunOnce
 from lrmd.running_agents import DEFAULT_TIMEOUT_MS

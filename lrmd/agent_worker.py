@@ -1,8 +1,8 @@
 """The worker: a small, single-threaded process that starts agents on behalf of the executor.
 
 The executor does not fork agents itself, because it has an event loop, threads and a large heap. The worker spawns
-external programs (`lrmd.program_start`) and keeps a pool of warm processes, which have the built-in Python agents
-already imported (`lrmd.warm_process`). A call with a `home` key gets a process dedicated to that key.
+external programs (`lrmd.agent_spawn`) and keeps a pool of warm processes, which have the built-in Python agents
+already imported (`lrmd.python_agent_process`). A call with a `home` key gets a process dedicated to that key.
 
 If the executor dies, the worker stays until its agents have exited. It keeps reading their output, because SIGPIPE
 would otherwise kill them in mid-operation.
@@ -32,10 +32,10 @@ from typing import NoReturn
 
 import msgspec
 
-from ipc.ordinary import reset_priority
-from ipc.output import follow_rotation
-from lrmd import program_start, warm_process
-from lrmd.agent_requests import (
+from ipc.log.rotation import follow_rotation
+from ipc.system.process_priority import reset_priority
+from lrmd import agent_spawn, python_agent_process
+from lrmd.worker_protocol import (
     BEGUN,
     DESCRIPTORS,
     ENDED,
@@ -173,7 +173,7 @@ class AgentWorker:
     # Requests from the executor
 
     def _requested(self) -> None:
-        data, descriptors = warm_process.receive(self._control, REQUEST.size + MODULE_BYTES)
+        data, descriptors = python_agent_process.receive(self._control, REQUEST.size + MODULE_BYTES)
         if not data:
             raise ConnectionResetError
         kind, run_id = REQUEST.unpack_from(data)
@@ -206,10 +206,10 @@ class AgentWorker:
         """Spawn an external agent directly. Return False if a forked Python process must execute it instead."""
         request, *standard, waits = call.for_agent
         wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
-        if not program_start.can_spawn_via_shell(wanted):
+        if not agent_spawn.can_spawn_via_shell(wanted):
             return False
         try:
-            pid = program_start.begin(wanted, standard, waits)
+            pid = agent_spawn.begin(wanted, standard, waits)
         except OSError as error:
             self._fail(call, error)
             return True
@@ -270,7 +270,7 @@ class AgentWorker:
 
     def _fork(self) -> None:
         try:
-            child = self._new_process(warm_process.serve)
+            child = self._new_process(python_agent_process.serve)
         except OSError as error:
             self._moved_on = time.monotonic()
             if self._waiting:

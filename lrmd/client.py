@@ -2,8 +2,8 @@
 
 from collections.abc import AsyncIterator
 
-from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport import unix_sockets
 from lrmd.messages import ControllerToExecutor, ExecutorToController
 from lrmd.wire import decode_from_executor, encode
 
@@ -15,13 +15,13 @@ class ExecutorClient:
     are tools. They need not send `Hello`, and may only list agents and run meta-data and validate-all.
     """
 
-    def __init__(self, connection: unix.Connection) -> None:
+    def __init__(self, connection: unix_sockets.Connection) -> None:
         self._connection = connection
 
     @classmethod
     async def connect(cls, directories: NodeDirectories) -> "ExecutorClient":
         """Connect once. Raises OSError when lrmd does not run."""
-        return cls(await unix.connect(directories.lrmd_socket))
+        return cls(await unix_sockets.connect(directories.lrmd_socket))
 
     def send(self, message: ControllerToExecutor) -> None:
         """Queue a message without blocking. If lrmd has exited, the message is dropped and `events` ends."""

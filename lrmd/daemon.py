@@ -14,27 +14,27 @@ from typing import IO, Any, assert_never
 
 import msgspec
 
-from ipc import unix
 from ipc.agent_classes import WITH_PARAMETERS
-from ipc.directories import NodeDirectories
-from ipc.note import Note, render
-from ipc.output import reopen_output
-from ipc.reboot import WATCHDOG_VARIABLE, reboot_machine
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note, render
+from ipc.log.rotation import reopen_output
+from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
-from ipc.system_log import FACILITY_VARIABLE, SystemLog
+from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
+from ipc.transport import unix_sockets
 from lrmd.actions import RELOADS, STONITH
 from lrmd.agent_environment import exit_reason
+from lrmd.agent_finder import AgentFinder
+from lrmd.agent_log_errors import logged_problems, logged_reason
+from lrmd.agent_metadata import NEED_TRAITS, RELOAD
 from lrmd.agent_path import installed_commands, provide_commands
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, AgentProcesses, ProcessEnd, signal_group
 from lrmd.agent_queries import FIRST_QUERY_ID, ToolQueries, ToolRun
-from lrmd.agent_traits import NEED_TRAITS, RELOAD
-from lrmd.agents import AgentFinder
-from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
-from lrmd.clients import ExecutorClients
-from lrmd.containers.hosted import TOOL_RUNS, HostedContainers, metadata_key
+from lrmd.client_connections import ExecutorClients
+from lrmd.containers.manager import TOOL_RUNS, HostedContainers, metadata_key
 from lrmd.error_lines import error_lines, has_failed
 from lrmd.events import (
     AgentExited,
@@ -65,14 +65,14 @@ from lrmd.events import (
     ViewChanged,
 )
 from lrmd.executor import Executor
-from lrmd.kept_secrets import SavedSecrets
-from lrmd.logged_reason import logged_problems, logged_reason
+from lrmd.exit_code_mapping import to_ocf
 from lrmd.messages import AgentName, ControllerToExecutor, OcfExit, Operation, OperationStatus
+from lrmd.metadata_cache import LIMIT_S, MetadataCache, is_metadata_run
 from lrmd.run_directory import RunDirectory
 from lrmd.running_agents import DEFAULT_TIMEOUT_MS
+from lrmd.saved_secrets import SavedSecrets
 from lrmd.service_log import log_command, read_log, whole_lines
 from lrmd.supervisor_link import SupervisorLink
-from lrmd.traits_cache import LIMIT_S, MetadataCache, is_metadata_run
 
 LOCK_ATTEMPTS = 5
 LOCK_INTERVAL_S = 0.05
@@ -148,7 +148,7 @@ class ExecutorDaemon:
         self._handle(recovered)
         for run_id, pid in alive.items():
             self._watch(run_id, pid, self._leftover_gone)
-        server = await unix.serve(self._directories.lrmd_socket, self._clients.serve)
+        server = await unix_sockets.serve(self._directories.lrmd_socket, self._clients.serve)
         supervisor = asyncio.create_task(self._stop_all() if stop_all else self._supervisor.follow())
         supervisor.add_done_callback(self._link_ended)
         try:

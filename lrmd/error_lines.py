@@ -3,10 +3,10 @@
 import re
 from collections.abc import Iterable, Iterator
 
-from ipc.secret_files import MARK
-from ipc.secret_text import MASK, PATTERNS, embedded_secrets, is_secret, masked_text
+from ipc.access.secret_files import MARK
+from ipc.access.secret_masking import MASK, PATTERNS, embedded_secrets, is_secret, masked_text
+from lrmd.execution_outcome import printable
 from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentTraits, OcfExit, Operation
-from lrmd.outcome import printable
 
 WITHHELD = "The output is not recorded, because the resource has stashed secrets. See the log on the failed node."
 _PATTERNS = (*PATTERNS, "*token*", "*pwd*", "*credential*")

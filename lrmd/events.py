@@ -6,10 +6,10 @@ state is saved before anything depends on it.
 
 import msgspec
 
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import ExecutorState, StopEverything, ViewState
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from lrmd.messages import (
     AgentName,
     AgentTraits,

@@ -13,13 +13,12 @@ docs/design/executor.md gives the safety argument. The rules are:
 
 from typing import assert_never
 
-from ipc.note import Level, Note
+from ipc.log.record import Level, Note
 from ipc.supervision import ExecutorState, StopEverything, ViewState
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
-from lrmd import as_started, assumed_state, results
+from lrmd import assumed_resource_state, results, start_parameters
 from lrmd.actions import ACTIVATING, CHANGES_STATE, found_stopped, is_probe
-from lrmd.as_started import ExecutionStep
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
@@ -43,6 +42,7 @@ from lrmd.events import (
     UnfinishedOperation,
     ViewChanged,
 )
+from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import (
     Accepted,
     Acknowledge,
@@ -65,14 +65,14 @@ from lrmd.messages import (
 )
 from lrmd.one_off_runs import OnceRuns
 from lrmd.operation_queue import OperationQueues, is_delay_timer
-from lrmd.order_checks import Refusal, RequestGate
-from lrmd.outcome import ExecutionOutcome
 from lrmd.recurring_operations import RecurringSchedule, is_recurring_timer
-from lrmd.registry import Registry
-from lrmd.resource import HistoryDeletion, JobKind, QueuedOperation, Recurring, ResourceQueue
+from lrmd.resource_registry import Registry
+from lrmd.resource_state import HistoryDeletion, JobKind, QueuedOperation, Recurring, ResourceQueue
 from lrmd.running_agents import ProcessRun, ProcessRuns, is_run_timer
 from lrmd.self_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.settings import ExecutorSettings
+from lrmd.stale_requests import Refusal, RequestGate
+from lrmd.start_parameters import ExecutionStep
 
 _GRACE_TIMER = "self-stop"
 _LEASE_TIMER = "lease"
@@ -270,7 +270,7 @@ class Executor:
                 continue
             if job.operation.action in ACTIVATING:
                 self._registry.record_activation(resource, job.operation, job.call_id)
-            self._turns.run(resource, job, as_started.first_step(job.operation, resource.started), self._now)
+            self._turns.run(resource, job, start_parameters.first_step(job.operation, resource.started), self._now)
 
     def _drop_history(self, resource: ResourceQueue, forgetting: HistoryDeletion) -> None:
         if forgetting.with_container:
@@ -294,9 +294,9 @@ class Executor:
             resource, job = owner
             standard = (job.agent or job.operation.agent).standard
             is_active = self._registry.is_active(resource.name)
-            outcome = assumed_state.with_assumed_state(job.operation, standard, outcome, is_active=is_active)
+            outcome = assumed_resource_state.with_assumed_state(job.operation, standard, outcome, is_active=is_active)
             if not job.reported:
-                step = as_started.next_step(job.step, job.operation, resource.started, outcome)
+                step = start_parameters.next_step(job.step, job.operation, resource.started, outcome)
                 if step is not None:
                     # Clear this step's record first, so that a new executor never finds two.
                     self._out += effects
@@ -325,7 +325,7 @@ class Executor:
         self._registry.track(resource, job, outcome)
         tells_with_what = is_probe(job.operation) or job.operation.action == "demote"
         if tells_with_what and job.step is ExecutionStep.STARTED and resource.started is not None:
-            job.operation = as_started.as_found(job.operation, resource.started)
+            job.operation = start_parameters.as_found(job.operation, resource.started)
         if found_stopped(job.operation, outcome.exit_code, outcome.status):
             self._timetable.end_all(resource, but_expecting=OcfExit.NOT_RUNNING)
         if not self._registry.is_active(resource.name):

@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.events import AgentExited, AgentNotRun, Effect
+from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import Operation, OperationStatus, Ran, RunOnce
-from lrmd.outcome import ExecutionOutcome
 from lrmd.running_agents import ProcessRuns
 
 

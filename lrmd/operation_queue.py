@@ -2,16 +2,16 @@
 
 from msgspec.structs import replace
 
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
-from lrmd import as_started
-from lrmd.as_started import ExecutionStep
+from lrmd import start_parameters
 from lrmd.events import Effect
 from lrmd.messages import Operation
-from lrmd.registry import Registry
-from lrmd.resource import HistoryDeletion, QueuedOperation, ResourceQueue
+from lrmd.resource_registry import Registry
+from lrmd.resource_state import HistoryDeletion, QueuedOperation, ResourceQueue
 from lrmd.running_agents import ProcessRuns
+from lrmd.start_parameters import ExecutionStep
 
 _TIMER = "delay:"
 
@@ -74,9 +74,9 @@ class OperationQueues:
     def run(self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, now: Milliseconds) -> None:
         """Start the agent for one step of a job. All steps share the job's timeout."""
         started = resource.started if step in (ExecutionStep.STARTED, ExecutionStep.LOOK) else None
-        operation = as_started.operation_for_step(job.operation, step, resource.started)
+        operation = start_parameters.operation_for_step(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
-            self._note_changes(job.operation, as_started.changed(job.operation, started))
+            self._note_changes(job.operation, start_parameters.changed(job.operation, started))
         job.step, job.agent = step, operation.agent
         secrets_since = started.call_id if started is not None else 0
         run_id, effects = self._runs.begin(job.call_id, operation, now, job.begun_at, secrets_since)

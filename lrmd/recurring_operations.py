@@ -2,13 +2,13 @@
 
 from collections.abc import Callable
 
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 from lrmd.events import Effect
 from lrmd.messages import Finished, OcfExit, OperationStatus
 from lrmd.operation_queue import OperationQueues
-from lrmd.registry import Registry
-from lrmd.resource import QueuedOperation, Recurring, ResourceQueue
+from lrmd.resource_registry import Registry
+from lrmd.resource_state import QueuedOperation, Recurring, ResourceQueue
 from lrmd.results import without_result
 
 _TIMER = "recurring:"

@@ -2,15 +2,15 @@
 
 import msgspec
 
-from ipc.complaint import fence_agent_error
-from ipc.note import Note
-from ipc.secret_files import MARK
-from ipc.units import Milliseconds
-from lrmd.assumed_state import NO_STATUS
+from ipc.access.secret_files import MARK
+from ipc.log.record import Note
+from ipc.text.fence_agent_errors import fence_agent_error
+from ipc.time_units import Milliseconds
+from lrmd.assumed_resource_state import NO_STATUS
 from lrmd.events import AgentExited, AgentNotRun
+from lrmd.execution_outcome import ExecutionOutcome, printable
 from lrmd.messages import AgentName, Cancel, Finished, OcfExit, Operation, OperationStatus
-from lrmd.outcome import ExecutionOutcome, printable
-from lrmd.resource import QueuedOperation
+from lrmd.resource_state import QueuedOperation
 from lrmd.running_agents import ProcessRun
 
 _NO_FAILURES = (OcfExit.OK, OcfExit.NOT_RUNNING, OcfExit.RUNNING_PROMOTED)

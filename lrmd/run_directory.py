@@ -16,12 +16,12 @@ from urllib.parse import quote
 
 import msgspec
 
-from ipc.decoding import from_msgpack
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
-from ipc.note import Note
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from ipc.log.record import Note
 from ipc.supervision import SELF_STOP_FINISHED
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
+from ipc.transport.safe_decoding import from_msgpack
 from lrmd.events import NoteOperation, Recovered, SavedHead, SavedResource, UnfinishedOperation
 from lrmd.messages import Operation
 

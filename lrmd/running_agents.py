@@ -3,9 +3,9 @@
 from dataclasses import dataclass
 from enum import Enum
 
-from ipc.patience import PauseAwareTimeout
+from ipc.pause_aware_timeout import PauseAwareTimeout
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 from lrmd.events import ClearNote, Effect, NoteOperation, SignalGroup, SpawnAgent
 from lrmd.messages import Operation
 

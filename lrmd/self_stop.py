@@ -3,8 +3,8 @@
 from enum import Enum
 
 from lrmd.messages import Operation
-from lrmd.order_checks import Refusal
-from lrmd.resource import ResourceQueue
+from lrmd.resource_state import ResourceQueue
+from lrmd.stale_requests import Refusal
 
 SELF_STOP_KEY = "0:0:0:stopped-by-the-executor"
 """A placeholder transition key with expected exit code 0. Without one, the result would count as a failure."""

@@ -8,7 +8,7 @@ import subprocess
 import time
 from collections.abc import Mapping, Sequence
 
-from lrmd.containers.first_process import RUNTIMES
+from lrmd.containers.init_process import RUNTIMES
 from lrmd.messages import ERROR_LINES_MAX, Operation
 
 LIMIT_S = 1.5

@@ -7,9 +7,9 @@ from typing import Protocol
 
 import msgspec
 
-from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.supervision import Attach, ExecutorState, SupervisorToChild
+from ipc.transport import unix_sockets
 
 CONNECT_ATTEMPTS = 100
 """The number of connection attempts at startup before the supervisor is considered dead."""
@@ -40,7 +40,7 @@ class SupervisorLink:
         self._path = directories.heartbeat_socket
         self._on_message = on_message
         self._on_change = on_change
-        self._connection: unix.Connection | None = None
+        self._connection: unix_sockets.Connection | None = None
 
     async def follow(self) -> None:
         """Connect to the supervisor and deliver its messages. Return when it disconnects or cannot be reached."""
@@ -60,10 +60,10 @@ class SupervisorLink:
         if self._connection is not None:
             self._connection.send(msgspec.msgpack.encode(state))
 
-    async def _connect(self) -> unix.Connection | None:
+    async def _connect(self) -> unix_sockets.Connection | None:
         for _ in range(CONNECT_ATTEMPTS):
             try:
-                return await unix.connect(self._path)
+                return await unix_sockets.connect(self._path)
             except OSError:
                 await asyncio.sleep(CONNECT_INTERVAL_S)
         return None

@@ -3,7 +3,7 @@
 Functions return values and report progress through callbacks. They never use a terminal, the standard streams, or a
 command's arguments and environment.
 
-- `ground`: errors, remedies, option parsing, XML output and file helpers
+- `common`: errors, remedies, option parsing, XML output and file helpers
 - `backend`: access to the CIB of a live cluster or in a file
 - `language`: crm configuration syntax and its conversion to and from XML
 - `agents`: agent metadata and local agent runs
@@ -16,5 +16,5 @@ command's arguments and environment.
 - `drill`: simulated and live failure tests
 - `report`: diagnostic archives
 - `wizards`: configurations generated from a few parameters
-- `importing`: configurations converted from keepalived and cman
+- `importers`: configurations converted from keepalived and cman
 """

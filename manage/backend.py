@@ -14,20 +14,20 @@ from cib.tree.xml import Element, children, parse_xml
 from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError, names_server
 from crmd.messages import WritesTried
 from ipc import exit_codes
-from ipc.accounts import groups_of
-from ipc.on_demand import on_demand
-from ipc.whole_files import read_whole
-from manage.ground.failure import BackendError as BackendError  # re-exported for this module's importers
-from manage.ground.failure import Failure
-from manage.ground.packing import packed, unpacked
-from manage.ground.whole_files import rewrite
+from ipc.access.user_groups import groups_of
+from ipc.files.atomic_write import read_whole
+from ipc.lazy_import import on_demand
+from manage.common.atomic_files import rewrite
+from manage.common.compression import packed, unpacked
+from manage.common.failure import BackendError as BackendError  # re-exported for this module's importers
+from manage.common.failure import Failure
 
 if TYPE_CHECKING:
     from cib import operations, schema
-    from cib.access import lists
+    from cib.access import acls
     from cib.editing import query as queries
 else:
-    lists = on_demand("cib.access.lists")
+    acls = on_demand("cib.access.acls")
     queries = on_demand("cib.editing.query")
     operations = on_demand("cib.operations")
     schema = on_demand("cib.schema")
@@ -98,7 +98,7 @@ class FileBackend(Backend):
         if subject is None:
             return data
         document = _document(data, self._path)
-        access = lists.access_for(document, subject)
+        access = acls.access_for(document, subject)
         return data if access is None else _convert_errors(lambda: access.readable(document)).to_bytes()
 
     def content(self) -> bytes:
@@ -267,12 +267,12 @@ def own_name(backend: Backend) -> str:
     return backend.client().state().node
 
 
-def _try_locally(document: Document, writes: Sequence[Write], subject: lists.Subject | None) -> WritesTried:
+def _try_locally(document: Document, writes: Sequence[Write], subject: acls.Subject | None) -> WritesTried:
     results: tuple[bytes, ...] = ()
     try:
         for write in writes:
             results = operations.perform(document, write.requests, validator=schema.validate, subject=subject)
-        access = None if subject is None else lists.access_for(document, subject)
+        access = None if subject is None else acls.access_for(document, subject)
         return WritesTried(0, (document if access is None else access.readable(document)).to_bytes(), results)
     except CibError as error:
         raise BackendError(error.rc, error.text, error.details) from error
@@ -290,5 +290,5 @@ def _convert_errors(work: Callable[[], Result]) -> Result:
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-def _subject(user: str) -> lists.Subject | None:
-    return lists.Subject(user, groups_of(user)) if user else None
+def _subject(user: str) -> acls.Subject | None:
+    return acls.Subject(user, groups_of(user)) if user else None

@@ -15,14 +15,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from ipc.digits import is_number
-from ocf import agent, patience
+from ipc.text.integers import is_number
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.devices import path_of
-from ocf.machine_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
-from ocf.mount_identity import WantedMount, is_surely_other
-from ocf.mounts import Mount, mounted_at, mounted_below, read_mounts
-from ocf.unmounting import Deadlines, Unmounting, find_owned_mounts, last_line
+from ocf.lib import call_timeouts
+from ocf.lib.block_devices import path_of
+from ocf.lib.mount_matching import WantedMount, is_surely_other
+from ocf.lib.mounts import Mount, mounted_at, mounted_below, read_mounts
+from ocf.lib.system_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
+from ocf.lib.unmounting import Deadlines, Unmounting, find_owned_mounts, last_line
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
 """Filesystem types without a journal. Other types recover automatically when they are mounted."""
@@ -166,13 +167,13 @@ def _directory(call: Call) -> str:
     given = os.path.normpath(call.text("directory"))
     if mounted_at(read_mounts(), given) is not None:
         return given
-    return patience.call_in_child(lambda: os.path.realpath(given), _RESOLVE_TIMEOUT_S) or given
+    return call_timeouts.call_in_child(lambda: os.path.realpath(given), _RESOLVE_TIMEOUT_S) or given
 
 
 def _wanted(call: Call) -> WantedMount:
     device = call.text("device")
     if _is_bind(call):
-        device = patience.call_in_child(lambda: os.path.realpath(device), _RESOLVE_TIMEOUT_S) or device
+        device = call_timeouts.call_in_child(lambda: os.path.realpath(device), _RESOLVE_TIMEOUT_S) or device
     return WantedMount(device, call.text("fstype"), _is_bind(call))
 
 

@@ -12,11 +12,12 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from ipc.digits import is_number
-from ocf import agent, arp
+from ipc.text.integers import is_number
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.machine_addresses import why_permanent
-from ocf.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
+from ocf.lib import arp
+from ocf.lib.machine_addresses import why_permanent
+from ocf.lib.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
 from ocf.state_file import read_state, write_state
 
 _LABEL_BYTES = 15

@@ -12,8 +12,8 @@ from enum import IntEnum
 from pathlib import Path
 from typing import Literal, NoReturn
 
-from ipc.digits import is_number
-from ipc.markup import escape_xml_text, quote_xml_attribute
+from ipc.text.integers import is_number
+from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 
 _DEFAULT_STATE_DIRECTORY = "/run/resource-agents"
 

@@ -13,12 +13,12 @@ import time
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib.system_programs import SYSTEM_PATH
 from ocf.processes import Process
 from ocf.state_file import head_of, read_state, write_state
-from ocf.system_programs import SYSTEM_PATH
 
 _EARLY_EXIT_S = 0.3
 """How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""

@@ -9,12 +9,13 @@ import signal
 import sys
 from pathlib import Path
 
-from ocf import agent, web_server
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import web_server
+from ocf.lib.shell_arguments import split_parameter
+from ocf.lib.system_programs import run
+from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
-from ocf.shell_words import split_parameter
-from ocf.system_programs import run
-from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 
 _PROGRAMS = ("/usr/sbin/apache2", "/usr/sbin/httpd2", "/usr/sbin/httpd", "/usr/sbin/apache", "/usr/local/sbin/httpd")
 _CONFIGURATIONS = ("/etc/apache2/httpd.conf", "/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf")

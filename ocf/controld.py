@@ -14,9 +14,9 @@ from pathlib import Path
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.cluster_tool import tool_output
+from ocf.lib.cluster_tools import tool_output
+from ocf.lib.system_programs import SYSTEM_PATH, run
 from ocf.processes import Process
-from ocf.system_programs import SYSTEM_PATH, run
 
 CONFIGURATION = Path("/sys/kernel/config")
 LOCKSPACES = Path("/sys/kernel/dlm")

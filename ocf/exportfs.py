@@ -15,12 +15,12 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.mounts import unescape
+from ocf.lib.mounts import unescape
+from ocf.lib.system_files import rows
 from ocf.state_file import read_state, write_state
-from ocf.system_files import rows
 
 _PROGRAM = "exportfs"
 _KERNEL = Path("/proc/fs/nfsd")

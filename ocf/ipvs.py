@@ -9,11 +9,12 @@ import time
 from pathlib import Path
 from signal import SIGHUP, SIGKILL, SIGTERM
 
-from ocf import agent, patience, processes
+from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import call_timeouts
+from ocf.lib.system_programs import SYSTEM_PATH
 from ocf.processes import Process
 from ocf.state_file import read_state, write_state
-from ocf.system_programs import SYSTEM_PATH
 
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
@@ -84,7 +85,7 @@ def _fail_startup(call: Call, program: str, code: int) -> None:
     """Raise AgentError with the reason why keepalived exited during startup."""
     if not _KERNELS_TABLE.exists():
         fail(Exit.NOT_INSTALLED, "the kernel does not support IPVS: cannot load the ip_vs module")
-    said = patience.run([program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4).output
+    said = call_timeouts.run([program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4).output
     fail(
         Exit.GENERIC,
         f"keepalived exited immediately with code {code}: {said.strip().partition(chr(10))[0] or 'see its log'}",

@@ -6,9 +6,10 @@ It accepts the parameters of the nfsnotify agent in resource-agents, so existing
 import sys
 from pathlib import Path
 
-from ocf import agent, nfs_clients
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter
-from ocf.shell_words import split_parameter
+from ocf.lib import nfs_lock_recovery
+from ocf.lib.shell_arguments import split_parameter
 from ocf.state_file import read_state, write_state
 
 
@@ -17,19 +18,21 @@ def _state(call: Call) -> Path:
 
 
 def _validate(call: Call) -> None:
-    nfs_clients.addresses_of(call, "source_host")
+    nfs_lock_recovery.addresses_of(call, "source_host")
     split_parameter(call, "notify_args")
 
 
 def _start(call: Call) -> Exit:
     if _monitor(call) != Exit.OK:
-        nfs_clients.notify_clients(nfs_clients.addresses_of(call, "source_host"), split_parameter(call, "notify_args"))
+        nfs_lock_recovery.notify_clients(
+            nfs_lock_recovery.addresses_of(call, "source_host"), split_parameter(call, "notify_args")
+        )
         write_state(_state(call), "")
     return Exit.OK
 
 
 def _stop(call: Call) -> Exit:
-    nfs_clients.stop_notification()
+    nfs_lock_recovery.stop_notification()
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 

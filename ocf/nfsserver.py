@@ -12,13 +12,14 @@ import shutil
 import sys
 from pathlib import Path
 
-from ocf import agent, nfs_clients
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.machine_mounts import boot_devices
-from ocf.mounts import mounted_at, read_mounts
-from ocf.nfs_clients import STATE
+from ocf.lib import nfs_lock_recovery
+from ocf.lib.mounts import mounted_at, read_mounts
+from ocf.lib.nfs_lock_recovery import STATE
+from ocf.lib.system_mounts import boot_devices
+from ocf.lib.system_programs import run
 from ocf.state_file import read_state, write_state
-from ocf.system_programs import run
 
 _SERVER, _MOUNTD, _STATD, _TRACKING = "nfs-server.service", "nfs-mountd.service", "rpc-statd.service", "nfsdcld.service"
 _UNITS = (_SERVER, _MOUNTD, _STATD, _TRACKING, "nfs-idmapd.service", "var-lib-nfs-rpc_pipefs.mount")
@@ -36,9 +37,9 @@ ExecStart=unshare --uts sh -c 'echo {scope} >/proc/sys/kernel/hostname && exec r
 
 
 def _validate(call: Call) -> None:
-    nfs_clients.addresses_of(call, "nfs_ip")
+    nfs_lock_recovery.addresses_of(call, "nfs_ip")
     scope, shared = call.text("nfs_server_scope"), call.text("nfs_shared_infodir")
-    if scope and not (nfs_clients.HOST.fullmatch(scope) and len(scope) <= 64):
+    if scope and not (nfs_lock_recovery.HOST.fullmatch(scope) and len(scope) <= 64):
         fail(Exit.NOT_CONFIGURED, f"parameter nfs_server_scope: {scope!r} is not a valid host name")
     if shared and not shared.startswith("/"):
         fail(Exit.NOT_CONFIGURED, f"parameter nfs_shared_infodir: {shared!r} is not an absolute path")
@@ -120,21 +121,21 @@ def _start(call: Call) -> Exit:
     _stop_units()  # running units have the node's local state directory open
     if call.text("nfs_shared_infodir") and not _is_bound(call):
         _bind(Path(call.text("nfs_shared_infodir")))
-    nfs_clients.defer_notification()
+    nfs_lock_recovery.defer_notification()
     _write_drop_ins(call.text("nfs_server_scope"))
     run(["systemctl", "start", _SERVER], "cannot start the NFS server")
     if not call.flag("nfs_no_notify"):
         retry = call.text("nfs_smnotify_retry_time")
         options = [*(["-d"] if call.flag("nfs_notify_foreground") else []), *(["-m", retry] if retry else [])]
-        nfs_clients.notify_clients(nfs_clients.addresses_of(call, "nfs_ip"), options)
+        nfs_lock_recovery.notify_clients(nfs_lock_recovery.addresses_of(call, "nfs_ip"), options)
     return _monitor(call)
 
 
 def _bind(shared: Path) -> None:
-    owner = nfs_clients.owner()
+    owner = nfs_lock_recovery.owner()
     try:
         (shared / "v4recovery").mkdir(parents=True, exist_ok=True)
-        nfs_clients.make_directories(shared / nfs_clients.statd_directory().relative_to(STATE), owner)
+        nfs_lock_recovery.make_directories(shared / nfs_lock_recovery.statd_directory().relative_to(STATE), owner)
         (shared / "rmtab").touch()
         (shared / "etab").write_bytes(b"")  # the exportfs resources recreate the exports
     except OSError as error:
@@ -179,10 +180,10 @@ def _stop(call: Call) -> Exit:
     if not _is_installed() or _cannot_have_started(call):
         return Exit.OK
     try:
-        nfs_clients.save_clients()
+        nfs_lock_recovery.save_clients()
     except OSError as error:  # a failed disk must not prevent the stop
         sys.stderr.write(f"cannot save the list of NFS clients that hold locks: {error}\n")
-    nfs_clients.stop_notification()
+    nfs_lock_recovery.stop_notification()
     _stop_units()
     if call.text("nfs_shared_infodir") and _is_covered():
         run(["umount", str(STATE)], f"cannot unmount {STATE}")

@@ -10,12 +10,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-from ocf import agent, processes, web_server
+from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import web_server
+from ocf.lib.shell_arguments import split_parameter
+from ocf.lib.system_programs import run
+from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
-from ocf.shell_words import split_parameter
-from ocf.system_programs import run
-from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 
 _PROGRAMS = ("/usr/sbin/nginx", "/usr/local/sbin/nginx", "/usr/local/nginx/sbin/nginx")
 _PIDFILE = re.compile(r"(?:^|[;\s])pid\s+([^;]+);", re.MULTILINE)

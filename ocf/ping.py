@@ -12,10 +12,11 @@ import threading
 import time
 from collections.abc import Sequence
 
-from ocf import agent, icmp
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.cluster_tool import call_tool
-from ocf.icmp import Target
+from ocf.lib import icmp
+from ocf.lib.cluster_tools import call_tool
+from ocf.lib.icmp import Target
 from ocf.state_file import Marker
 
 _TOOL = "attrd_updater"

@@ -2,7 +2,7 @@
 
 import sys
 
-from ocf.cluster_tool import call_tool
+from ocf.lib.cluster_tools import call_tool
 
 TOOL = "crm_attribute"
 

@@ -5,8 +5,9 @@ import sys
 from itertools import pairwise
 from pathlib import Path
 
-from ocf import agent, iproute
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import iproute
 from ocf.state_file import read_state, write_state
 
 _PROTOCOL = "18"

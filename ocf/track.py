@@ -22,10 +22,10 @@ from pathlib import Path
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.cluster_tool import call_tool
-from ocf.program_output import read_until_exit
+from ocf.lib.cluster_tools import call_tool
+from ocf.lib.program_output import read_until_exit
+from ocf.lib.system_programs import SYSTEM_PATH
 from ocf.state_file import read_state, write_state
-from ocf.system_programs import SYSTEM_PATH
 
 _TOOL = "attrd_updater"
 _KINDS = ("script", "interface", "process", "file")

@@ -20,10 +20,10 @@ from pathlib import Path
 from py_compile import PycInvalidationMode
 
 from host.commands import COMMANDS, WARM_TOOLS
-from host.placing import grammars, pages
-from host.placing.installation import OWN_GRAMMARS, SHARED
-from host.placing.system_files import mode_of, settings, units
-from ipc.distribution import Family
+from host.install import cib_schemas, man_pages
+from host.install.locations import OWN_GRAMMARS, SHARED
+from host.install.system_files import mode_of, settings, units
+from ipc.system.linux_distribution import Family
 
 NAME = "pacekeeper"
 HOME = Path("/usr/lib/pacekeeper")
@@ -42,8 +42,8 @@ class Contents:
         self.changed_at = int(_git("log", "-1", "--format=%ct") or time.time())
         self.version = _version(self.changed_at)
         _copy_environment(self.files)
-        pages.write(self.files / SHARED / "man")
-        grammars.write(self.files / OWN_GRAMMARS)
+        man_pages.write(self.files / SHARED / "man")
+        cib_schemas.write(self.files / OWN_GRAMMARS)
         self.folder = f"{self.version}-{_digest(self.files)[:10]}"
         """Its name below `versions` on a machine."""
         self.glibc = _glibc_needed(self.files)

@@ -10,11 +10,11 @@ import os
 import sys
 
 from ipc import exit_codes
-from ipc.frames import READ_BYTES, FrameReader, FrameTooLarge, encode_frame
-from ipc.output import follow_rotation, reopen_output
+from ipc.log.rotation import follow_rotation, reopen_output
+from ipc.transport.framing import READ_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.version import VERSION
-from pengine.collector import paused_gc
-from pengine.local_zone import local_zone
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import local_zone
 from pengine.wire import WireError
 from pengine.worker import Worker
 

@@ -18,7 +18,9 @@ CRM_EVENT = "crm_event"
 """The action kind for tasks of the controller: `stonith`, `do_shutdown`, `clear_failcount` and `lrm_delete`."""
 
 ANNOUNCED = "CRM_meta_migrate_announced"
-"""Marks a `migrate_to` that is first recorded in the target's history. See `pengine.transition.announcements`."""
+"""Marks a `migrate_to` that is first recorded in the target's history. See
+`pengine.transition.migration_announcements`.
+"""
 MAY_ARRIVE_FROM = "CRM_meta_may_arrive_from"
 """On a stop or probe, names an unreachable node from which the resource may still arrive by live migration.
 

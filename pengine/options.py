@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from cib.catalogue.in_force import EffectiveOptions
+from cib.catalogue.effective_options import EffectiveOptions
 
 
 class Options(msgspec.Struct):

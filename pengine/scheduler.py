@@ -15,30 +15,23 @@ import sys
 import msgspec
 
 from cib.values.scalars import format_score
+from pengine.constants import BUNDLE, PRIMITIVE, ROLE_NAMES
+from pengine.document.cluster_state import ClusterState
 from pengine.document.constraints import ColocationDefinition, LocationDefinition, OrderDefinition, TicketDefinition
-from pengine.document.state import ClusterState
-from pengine.explain.doubled import multiple_active_notices
-from pengine.explain.unmet import unrunnable_notices
+from pengine.explain.multiple_active import multiple_active_notices
+from pengine.explain.unrunnable_resources import unrunnable_notices
 from pengine.graph import Graph
+from pengine.incremental.settled_resources import mark_settled, may_skip_settled
 from pengine.placement.assignment import add_internal_colocations, assign_resources
 from pengine.placement.colocations import unpack_colocation
 from pengine.placement.locations import apply_node_criteria, unpack_location
 from pengine.placement.surplus_instances import choose_surplus_instances
 from pengine.placement.tickets import unpack_ticket
-from pengine.resting.resources import mark_settled, may_skip_settled
-from pengine.run.constraint_targets import index_history_names
-from pengine.run.ledger import Ledger
-from pengine.run.nodes import apply_node_health
-from pengine.run.score_rows import PROMOTION, lines_of
-from pengine.run.working import (
-    Cluster,
-    Resource,
-)
 from pengine.status.cluster import read_cluster
-from pengine.transition.config_check import check_configuration_changes, schedule_removed_cleanups
+from pengine.transition.configuration_changes import check_configuration_changes, schedule_removed_cleanups
 from pengine.transition.fencing import schedule_fencing_and_shutdowns
 from pengine.transition.graph_builder import build_graph
-from pengine.transition.internal_orderings import (
+from pengine.transition.implicit_orderings import (
     add_anticolocation_orderings,
     add_internal_orderings,
     add_load_stopped_actions,
@@ -49,13 +42,13 @@ from pengine.transition.ordering import apply_orderings
 from pengine.transition.probes import schedule_probes
 from pengine.transition.promotions_after_probes import order_promotions_after_probes
 from pengine.transition.remote_orderings import order_remote_actions
-from pengine.transition.removed_orderings import block_replacements, order_after_removed
+from pengine.transition.removed_resource_orderings import block_replacements, order_after_removed
 from pengine.transition.resource_actions import create_actions
-from pengine.vocabulary import (
-    BUNDLE,
-    PRIMITIVE,
-    ROLE_NAMES,
-)
+from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.constraint_targets import index_history_names
+from pengine.working_set.nodes import apply_node_health
+from pengine.working_set.score_ledger import Ledger
+from pengine.working_set.score_snapshots import PROMOTION, lines_of
 
 _RECURSION_MAX = 200_000
 """The recursion limit. Orderings and colocations propagate recursively along chains of resources."""

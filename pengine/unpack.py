@@ -15,22 +15,22 @@ from cib.patches.apply import apply_patch
 from cib.patches.patch import Patch
 from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element as ChangeableElement
-from cib.values.element import Element
+from cib.values.element_protocol import Element
 from cib.values.version import CibVersion, ConfigurationVersion
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
+from pengine.document.cluster_state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
 from pengine.document.constraints import ConstraintReader, Constraints, ping_bans
+from pengine.document.id_references import References
 from pengine.document.nodes import NodeReader
-from pengine.document.references import References
+from pengine.document.nvset_parser import SetReader, attributes_of
+from pengine.document.parse_cache import ElementChanges, cached_reader
 from pengine.document.resources import ResourceReader, ResourceSection
-from pengine.document.reuse import ElementChanges, cached_reader
-from pengine.document.sets import SetReader, attributes_of
-from pengine.document.state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
 from pengine.document.status import StatusSectionReader
 
 if TYPE_CHECKING:
-    from cib.upgrade import present_form
+    from cib.upgrade import in_memory
 else:
-    present_form = on_demand("cib.upgrade.present_form")
+    in_memory = on_demand("cib.upgrade.in_memory")
 
 Tags = dict[str, tuple[str, ...]]
 
@@ -158,7 +158,7 @@ def _in_current_schema(root: ChangeableElement) -> tuple[Element, tuple[str, ...
     """Return the CIB converted to the current schema if necessary, and warnings about dropped settings."""
     if not is_legacy_schema(root.get("validate-with", "")):
         return root, ()
-    form = present_form.upgrade_in_memory(root)
+    form = in_memory.upgrade_in_memory(root)
     told = [report.at(0).sentence() for report in form.changes]
     if told:
         told.append("run 'crm configure upgrade' to remove the obsolete settings from the stored configuration")
@@ -168,7 +168,8 @@ def _in_current_schema(root: ChangeableElement) -> tuple[Element, tuple[str, ...
 class DocumentReader:
     """Builds a `ClusterState` from the sections of a CIB.
 
-    If `changes` is given, parsed elements are cached and reused while they are valid. See `pengine.document.reuse`.
+    If `changes` is given, parsed elements are cached and reused while they are valid. See
+    `pengine.document.parse_cache`.
     """
 
     def __init__(

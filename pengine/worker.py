@@ -17,16 +17,20 @@ from cib.errors import CibError
 from cib.patches.patch import Patch
 from cib.values.version import CibVersion
 from pengine import wire
-from pengine.beside import without_in_flight_conflicts
-from pengine.causes.occurrence import Cause
-from pengine.causes.results import ResultReader
-from pengine.causes.timeline import Timeline
+from pengine.causes.incident_events import Cause
+from pengine.causes.input_history import Timeline
+from pengine.causes.operation_results import ResultReader
 from pengine.causes.tracing import Tracer
-from pengine.explain.services import services
+from pengine.explain.service_availability import services
+from pengine.in_flight_filter import without_in_flight_conflicts
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
-from pengine.successive import IncrementalScheduler
-from pengine.transition.announcements import with_announcements, with_migration_sources, with_possible_arrivals
+from pengine.transition.migration_announcements import (
+    with_announcements,
+    with_migration_sources,
+    with_possible_arrivals,
+)
 from pengine.unpack import LiveDocument
 
 UNSEEN_MAX = 20_000

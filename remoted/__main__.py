@@ -6,10 +6,10 @@ import argparse
 import os
 import sys
 
-from crmd.remote_access.machines import DEFAULT_PORT
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from remoted import after_exit
+from crmd.remote_access.remote_node_certificates import DEFAULT_PORT
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.integers import is_number
+from remoted import crash_cleanup
 from remoted.daemon import run
 
 PORT_VARIABLE = "PCMK_remote_port"
@@ -38,7 +38,7 @@ def main(argv: list[str] | None = None) -> int:
         help="used by systemd: if fencing is disabled, stop any resources that a crashed daemon left running",
     )
     options, directories = parser.parse_args(argv), NodeDirectories.from_environment()
-    return after_exit.run(directories) if options.after_exit else run(directories, options.port)
+    return crash_cleanup.run(directories) if options.after_exit else run(directories, options.port)
 
 
 def _port(text: str) -> int:

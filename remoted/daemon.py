@@ -15,25 +15,25 @@ from functools import partial
 from pathlib import Path
 from typing import Any, assert_never
 
+from crmd.daemon.cli_server_process import ToolsProcess
 from crmd.daemon.event_loop import boottime_ms
 from crmd.daemon.inspector import Inspector
-from crmd.daemon.link_stream import LinkStream
-from crmd.daemon.tools_process import ToolsProcess
+from crmd.daemon.remote_node_stream import LinkStream
 from crmd.events import FromExecutor, ToExecutor
 from crmd.log import NoteLog
-from crmd.remote_access.files import UnusableFile
-from crmd.remote_access.machines import machine_context
+from crmd.remote_access.credential_files import UnusableFile
+from crmd.remote_access.remote_node_certificates import machine_context
 from crmd.remote_messages import Inspect, Secrets, ToolBytes, Trust, Trusted
-from crmd.serving.open_files import is_shortage
-from heartbeat.by_systemd import notify
+from crmd.serving.file_descriptor_limit import is_shortage
 from heartbeat.lock_file import is_locked, take_lock
-from ipc import exit_codes, unix
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
-from ipc.note import Note
-from ipc.output import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
+from heartbeat.systemd_unit import notify
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from ipc.log.record import Note
+from ipc.log.rotation import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from remoted.brought_secrets import SecretStore
+from ipc.transport import unix_sockets
 from remoted.events import (
     Effect,
     EmptyExecutor,
@@ -50,10 +50,11 @@ from remoted.events import (
 from remoted.executor_process import ExecutorProcess
 from remoted.lease import BACKSTOP_MS, Lease
 from remoted.lease_file import LeaseFile
-from remoted.listener import IncomingMessage, MemberListener, bind
 from remoted.machine import RemoteMachine
+from remoted.secret_store import SecretStore
+from remoted.tls_listener import IncomingMessage, MemberListener, bind
 from remoted.tool_relay import ToolRelay
-from remoted.trust import change_trust
+from remoted.trusted_authorities import change_trust
 
 PROCESS = "remoted"
 LOG = "remoted.log"
@@ -95,7 +96,7 @@ class RemoteDaemon:
         self._loop.add_signal_handler(signal.SIGHUP, self._reopen_logs)
         for number in (signal.SIGTERM, signal.SIGINT):
             self._loop.add_signal_handler(number, self._stop_asked)
-        server = await unix.serve(self._directories.crmd_socket, self._relay.serve)
+        server = await unix_sockets.serve(self._directories.crmd_socket, self._relay.serve)
         executor = asyncio.create_task(self._executor.run())
         others = [asyncio.create_task(work) for work in (self._listener.run(bound), self._tools.keep())]
         for task in others:

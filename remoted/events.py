@@ -9,7 +9,7 @@ import msgspec
 
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecutor
 from crmd.remote_messages import MachineToMember, MemberToMachine
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from remoted.lease import Lease
 

@@ -14,18 +14,19 @@ import msgspec
 
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor
 from heartbeat.lock_file import is_locked
-from heartbeat.supervision.children import Children
+from heartbeat.supervision.child_processes import Children
 from heartbeat.supervision.events import ProcessExited, ProcessStarted
-from ipc import exit_codes, unix
-from ipc.directories import NodeDirectories
+from ipc import exit_codes
+from ipc.access.permission_table import Privilege, may
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 from ipc.module_command import module_command
-from ipc.note import Note
-from ipc.permissions import Privilege, may
 from ipc.supervision import Attach, StopEverything, ViewState
+from ipc.transport import unix_sockets
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, Hello
 from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan, SelfStopFinished
-from remoted.hang_watch import ANSWER, HangWatch
+from remoted.executor_hang_detector import ANSWER, HangWatch
 
 CONTROLLER = "crmd"
 """The client name from which the executor accepts action requests."""
@@ -65,13 +66,13 @@ class ExecutorProcess:
         self._life = 0
         self._stop_at = 0
         self._emptying: EmptyExecutor | None = None
-        self._supervised: unix.Connection | None = None
+        self._supervised: unix_sockets.Connection | None = None
         self._client: ExecutorClient | None = None
         self._talking = asyncio.Lock()
 
     async def run(self) -> int:
         """Keep an executor running until it has stopped for the daemon's shutdown. Return the exit code."""
-        async with await unix.serve(self._directories.heartbeat_socket, self._attached):
+        async with await unix_sockets.serve(self._directories.heartbeat_socket, self._attached):
             while True:
                 self._life = max(self._life + 1, time.time_ns() // 1_000_000)
                 self._post(LifeBegan(self._life))
@@ -138,7 +139,7 @@ class ExecutorProcess:
     def _child_note(self, note: Note) -> None:
         self._note(Note(note.level, note.event, note.text.replace("heartbeat", "pacekeeper-remoted"), note.fields))
 
-    async def _attached(self, connection: unix.Connection) -> None:
+    async def _attached(self, connection: unix_sockets.Connection) -> None:
         """Accept a connection only from this daemon's own executor.
 
         A previous daemon's stops its resources and exits.

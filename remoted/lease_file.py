@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from ipc.decoding import from_json
+from ipc.transport.safe_decoding import from_json
 from lrmd.run_directory import boot_identity
 from remoted.lease import NO_LEASE, REVOKED_LEASE, Lease
 

@@ -27,9 +27,9 @@ from crmd.remote_messages import (
     Standing,
     TellState,
 )
-from ipc.note import Level, Note
+from ipc.log.record import Level, Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from lrmd.messages import OrderStamp, ResourceTable
 from remoted.events import (
     VIEW,

@@ -14,10 +14,11 @@ from dataclasses import dataclass, field
 from crmd.messages import ClientRequest, Failed, FromBundle, Subscribe, UpdateAttribute
 from crmd.remote_messages import ToolBytes
 from crmd.serving.listener import trusted_accounts
-from crmd.serving.machine_channels import CHANNELS_MAX, REQUEST_BYTES_MAX, WAITING_MAX
+from crmd.serving.remote_node_channels import CHANNELS_MAX, REQUEST_BYTES_MAX, WAITING_MAX
 from crmd.wire import MalformedClientMessage, decode_request, encode, number_of
-from ipc import exit_codes, unix
-from ipc.permissions import Privilege, describe_permitted_users, may
+from ipc import exit_codes
+from ipc.access.permission_table import Privilege, describe_permitted_users, may
+from ipc.transport import unix_sockets
 
 HOLD_S = 15.0
 """How long requests wait for a new owner after the previous one was lost."""
@@ -25,7 +26,7 @@ HOLD_S = 15.0
 
 @dataclass(slots=True)
 class _Tool:
-    connection: unix.Connection
+    connection: unix_sockets.Connection
     unanswered: dict[int, ClientRequest] = field(default_factory=dict)
     watches: bool = False
     """Whether the tool has a subscription with the current owner. A subscription cannot move to another owner."""
@@ -75,7 +76,7 @@ class ToolRelay:
         elif tool is not None:
             tool.connection.close()
 
-    async def serve(self, connection: unix.Connection) -> None:
+    async def serve(self, connection: unix_sockets.Connection) -> None:
         """Serve one tool until it disconnects."""
         if not await _is_permitted(connection):
             connection.set_frame_limit(REQUEST_BYTES_MAX)
@@ -132,7 +133,7 @@ class ToolRelay:
 _NO_OWNER = "no cluster node is connected to this machine; run 'crm status' on a cluster node to find out why"
 
 
-async def _is_permitted(connection: unix.Connection) -> bool:
+async def _is_permitted(connection: unix_sockets.Connection) -> bool:
     """Return whether the user may use the tools. Recognizing hacluster takes a name lookup, which may block."""
     return may(connection.who, Privilege.ACT_FOR) or connection.peer.uid in await asyncio.to_thread(trusted_accounts)
 

@@ -2,11 +2,11 @@
 
 `stonith.fencer` is the pure core, and `stonith.events` defines its events and effects. A request passes through:
 
-- `stonith.job`: the state of one target's fencing
-- `stonith.inquiry`: finding the devices that can fence the target
-- `stonith.topology`, `stonith.plan`: ordering the devices into alternatives
-- `stonith.attempt`, `stonith.runs`: running the agents of one alternative
-- `stonith.own_resets`: waiting for the target's watchdog as a last resort
+- `stonith.fencing_job`: the state of one target's fencing
+- `stonith.device_search`: finding the devices that can fence the target
+- `stonith.topology`, `stonith.fencing_plan`: ordering the devices into alternatives
+- `stonith.fencing_attempt`, `stonith.agent_runs`: running the agents of one alternative
+- `stonith.watchdog_fencing`: waiting for the target's watchdog as a last resort
 - `stonith.history`: sharing the result with all nodes
 
 docs/design/fencing.md describes the protocol, the timeouts and the safety argument.

@@ -7,15 +7,15 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from ipc.complaint import fence_agent_error
-from ipc.units import Milliseconds
+from ipc.text.fence_agent_errors import fence_agent_error
+from ipc.time_units import Milliseconds
+from stonith.agent_metadata import MetadataError
+from stonith.agent_runs import DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
+from stonith.device_search import DeviceSearch
 from stonith.events import AgentRan, DevicesChanged, RunAgent
-from stonith.hosts import configured_check, parse_list_output, static_names
-from stonith.inquiry import DeviceSearch
-from stonith.metadata import MetadataError
-from stonith.runs import DeviceRuns, describe_end
+from stonith.host_mapping import configured_check, parse_list_output, static_names
 from stonith.topology import UnreadableLevel
 
 Question = Literal["devices", "targets", "monitor"]

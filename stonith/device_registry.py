@@ -1,11 +1,11 @@
 """The fencer's registry of devices, topology levels and agent metadata."""
 
+from stonith.agent_metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
+from stonith.agent_runs import describe_end
 from stonith.device import AgentAction, Device, FenceAction, HostCheck, TopologyLevel
 from stonith.events import DevicesChanged
-from stonith.hosts import agent_parameters, device_name_of, host_check, parse_list_output, spelled_in
-from stonith.metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
-from stonith.plan import Alternative, alternatives, unfencing
-from stonith.runs import describe_end
+from stonith.fencing_plan import Alternative, alternatives, unfencing
+from stonith.host_mapping import agent_parameters, device_name_of, host_check, parse_list_output, spelled_in
 from stonith.topology import levels_for
 
 _STATUS_KNOWN = (0, 2)

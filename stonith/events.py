@@ -2,9 +2,9 @@
 
 import msgspec
 
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.messages import FenceRecord, FencerMessage
 

@@ -12,14 +12,16 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
-from ipc.note import Level as NoteLevel
-from ipc.note import Note
+from ipc.log.record import Level as NoteLevel
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
-from stonith.attempt import FencingAttempt
-from stonith.checkup import OFF
+from stonith.agent_metadata import MetadataError
+from stonith.agent_runs import DeviceRun, DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Chance, Device, FenceAction, is_same_node
+from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
+from stonith.device_search import DeviceSearch, fetch_missing_metadata
 from stonith.events import (
     AgentRan,
     DevicesChanged,
@@ -38,9 +40,9 @@ from stonith.events import (
     SendFencer,
     WatchdogPromise,
 )
+from stonith.fencing_attempt import FencingAttempt
+from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.history import FencingHistory
-from stonith.inquiry import DeviceSearch, fetch_missing_metadata
-from stonith.job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.messages import (
     CLUSTER,
     MANUAL,
@@ -52,10 +54,8 @@ from stonith.messages import (
     ResetYourself,
     ShareRecords,
 )
-from stonith.metadata import MetadataError
-from stonith.own_resets import NotCertain, WatchdogFencing
-from stonith.runs import DeviceRun, DeviceRuns, describe_end
 from stonith.topology import UnreadableLevel, unreadable
+from stonith.watchdog_fencing import NotCertain, WatchdogFencing
 
 MAX_WAITING = 256
 """The maximum number of pending requests. Further requests are rejected."""

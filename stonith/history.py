@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from ipc.units import WallSeconds
+from ipc.time_units import WallSeconds
 from stonith.device import is_same_node
 from stonith.events import FencedAlive, FencerEffect, RecordChanged, SendFencer
 from stonith.messages import MANUAL, FenceRecord, FencingState, ShareRecords

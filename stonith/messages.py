@@ -4,7 +4,7 @@ from enum import StrEnum
 
 import msgspec
 
-from ipc.units import WallSeconds
+from ipc.time_units import WallSeconds
 from stonith.device import FenceAction
 
 CLUSTER = "crmd"

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
 from cib.values.scalars import interval_ms_or, leading_integer
 from stonith.device import MEANS_OFF, Device, delay_items
-from stonith.hosts import has_literal_backslash, host_map_items
+from stonith.host_mapping import has_literal_backslash, host_map_items
 
 _SETTINGS = {setting.name: setting for setting in DEVICE_PARAMETERS}
 

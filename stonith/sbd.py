@@ -6,7 +6,7 @@ import re
 import shlex
 from collections.abc import Mapping
 
-from ipc.distribution import this_family
+from ipc.system.linux_distribution import this_family
 
 SETTINGS = f"{this_family().settings}/sbd"
 

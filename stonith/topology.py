@@ -6,8 +6,8 @@ supplies and record a running node as fenced.
 
 from __future__ import annotations
 
-from cib.values.posix_pattern import posix_pattern
-from cib.values.posix_syntax import PatternError
+from cib.values.regex_matcher import posix_pattern
+from cib.values.regex_parser import PatternError
 from stonith.device import TopologyLevel, is_same_node
 
 

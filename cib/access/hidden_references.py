@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cib.access.marks import Mark, Marks
-from cib.catalogue.objects import OBJECTS
+from cib.access.element_rights import Mark, Marks
+from cib.catalogue.object_kinds import OBJECTS
 from cib.document import Document
-from cib.grammar.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
 from cib.tree.xml import Element, elements, finder, name_of
+from cib.validation.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, base_name
 
 _SKIPPED_SECTIONS = frozenset({"acls", "nodes", "status"})

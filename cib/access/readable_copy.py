@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 
-from cib.access.marks import NOTHING, Marks, Rights, rights_by
+from cib.access.element_rights import NOTHING, Marks, Rights, rights_by
 from cib.document import Document
 from cib.tree.xml import Element, is_comment, name_of, new_element, shell_of
 

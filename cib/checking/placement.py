@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from cib.configuration import ClusterOptions
 from cib.document import Document
-from cib.tree.locations import node_locations
+from cib.tree.location_constraints import node_locations
 from cib.tree.xml import Element, name_of
 from cib.values.reports import Report
 from cib.values.scalars import boolean_or

@@ -6,7 +6,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from ipc.modes import confine, make_directory
+from ipc.files.permissions import confine, make_directory
 
 
 class Files:

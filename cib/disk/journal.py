@@ -19,7 +19,7 @@ import msgspec
 from cib.disk.files import Files
 from cib.document import pretty_printed
 from cib.replication.history import HistoryPoint
-from ipc.decoding import from_msgpack
+from ipc.transport.safe_decoding import from_msgpack
 
 JOURNAL = "cib.journal"
 ENTRY_BYTES_MAX = 16 * 1024 * 1024

@@ -15,8 +15,8 @@ from cib.errors import ExistsError, InvalidRequestError, NotFoundError, OldDataE
 from cib.patches.apply import apply_changes, apply_patch
 from cib.patches.diff import compare
 from cib.patches.format1 import is_format1
-from cib.patches.input import apply_input
 from cib.patches.patch import Patch
+from cib.patches.user_supplied import apply_input
 from cib.requests import Request
 from cib.tree.xml import Element, described, elements, name_of, parse_input, shell_of
 from cib.upgrade.steps import upgrade as upgraded

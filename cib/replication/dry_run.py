@@ -12,11 +12,11 @@ from cib.document import Document
 from cib.operations import Validator
 from cib.replica_messages import Forward, Settled
 from cib.replication.acknowledgement import Acknowledgements
-from cib.replication.batch import Batch
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.replication.events import RoleChanged
 from cib.replication.history import HistoryPoint, WriteId
-from cib.replication.holding import ReplicaSettings, ReplicaState
-from cib.replication.parts import ConfigurationParts
+from cib.replication.replica_state import ReplicaSettings, ReplicaState
+from cib.replication.write_batch import Batch
 from cib.requests import Write
 
 

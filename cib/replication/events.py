@@ -8,11 +8,11 @@ import msgspec
 
 from cib.patches.patch import Patch
 from cib.replica_messages import Outcome, ReplicaMessage, Settled
-from cib.replication.apart import BackgroundResult, BackgroundWork
+from cib.replication.background_work import BackgroundResult, BackgroundWork
 from cib.replication.history import HistoryPoint
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 TIMER_PREFIX = "replica."
@@ -56,7 +56,7 @@ class ClientWrite(msgspec.Struct, frozen=True, tag=True):
     id: int
     requests: tuple[Request, ...]
     user: str = ""
-    """The user whose ACLs apply, in the string form of `cib.access.lists.Subject`."""
+    """The user whose ACLs apply, in the string form of `cib.access.acls.Subject`."""
     client: str = ""
     """The client program's name, recorded as `update-client`."""
     force: bool = False

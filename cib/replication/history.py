@@ -17,7 +17,7 @@ from enum import Enum
 import msgspec
 
 from cib.values.version import CibVersion, ConfigurationVersion
-from ipc.decoding import from_json
+from ipc.transport.safe_decoding import from_json
 
 RECENT_MAX = 128
 """The number of versions in a history. Older versions cannot be distinguished from diverged ones."""

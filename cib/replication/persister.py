@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from cib.errors import UNWRITABLE_STATE_WARNING
 from cib.patches.patch import Patch
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.replication.events import TIMER_PREFIX, Persist
 from cib.replication.history import HistoryPoint, at_version
-from cib.replication.holding import ReplicaSettings
-from cib.replication.parts import ConfigurationParts
+from cib.replication.replica_state import ReplicaSettings
 from cib.values.version import CibVersion
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
 
 RETRY_TIMER = f"{TIMER_PREFIX}persist"
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import msgspec
 
-from cib.access.lists import Subject
-from cib.access.reports import filter_error
+from cib.access.acls import Subject
+from cib.access.error_filter import filter_error
 from cib.configuration import voters
 from cib.errors import CibError, InvalidRequestError, NotKeptError, SchemaError
 from cib.operations import refuse_errors, seal
@@ -27,17 +27,17 @@ from cib.replica_messages import (
     Update,
 )
 from cib.replication.acknowledgement import Acknowledgements, Pending
-from cib.replication.apart import Examine, Examined, TriedOut, TryOut
-from cib.replication.batch import Batch, NeedsBackgroundValidation, is_status_only, origin_of
+from cib.replication.background_work import Examine, Examined, TriedOut, TryOut
 from cib.replication.events import TIMER_PREFIX, Changed, Committed, Effect, RoleChanged, SendTo
 from cib.replication.history import Stamp, WriteId, confirm
-from cib.replication.holding import ReplicaSettings, ReplicaState
 from cib.replication.persister import Persister
+from cib.replication.replica_state import ReplicaSettings, ReplicaState
+from cib.replication.write_batch import Batch, NeedsBackgroundValidation, is_status_only, origin_of
 from cib.tree.elements import Attributes, attributes_of
 from cib.tree.size_limit import SizeLimit
 from cib.values.version import CibVersion, ConfigurationVersion
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
 
 COMMIT_TIMER = f"{TIMER_PREFIX}commit"
 """A zero-delay timer that applies the queued writes."""

@@ -9,7 +9,7 @@ import re
 from typing import TYPE_CHECKING
 
 from cib.tree.xml import Element, is_comment, name_of, serialise
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
     import hashlib

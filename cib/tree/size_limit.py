@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from cib.errors import InvalidRequestError
 from cib.tree.xml import Element, serialise
-from ipc.limits import DOCUMENT_VARIABLE, MIB
-from ipc.units import Milliseconds
+from ipc.size_limits import DOCUMENT_VARIABLE, MIB
+from ipc.time_units import Milliseconds
 
 MEASURE_EVERY_MS = 10_000
 """The minimum interval between measurements. Measuring 500 MB takes about a second."""

@@ -15,14 +15,14 @@ from lxml import etree
 
 from cib.errors import InvalidRequestError, ParseError
 from cib.tree.xpath_cost import CostGuard, CostlyExpression, is_costly
-from cib.values.element import described as described
-from cib.values.element import name_of as name_of  # Re-exported.
-from ipc.limits import LARGEST_MIB, MIB
+from cib.values.element_protocol import described as described
+from cib.values.element_protocol import name_of as name_of  # Re-exported.
+from ipc.size_limits import LARGEST_MIB, MIB
 
 Element: TypeAlias = etree._Element  # noqa: SLF001 - lxml has no public name for the type of its elements
 
 MAX_BYTES = LARGEST_MIB * MIB
-"""The largest document that can be parsed. Input from other processes is limited earlier, by `ipc.limits`."""
+"""The largest document that can be parsed. Input from other processes is limited earlier, by `ipc.size_limits`."""
 
 MAX_DEPTH = 200
 """Deepest nesting that is read; a CIB needs about 12. libxml2 itself stops at 256."""

@@ -15,7 +15,7 @@ from cib.patches.patch import Change as PatchChange
 from cib.tree.elements import attributes_of, split_path
 from cib.tree.xml import Element, elements, name_of
 from cib.values.scalars import leading_integer
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 
 _DONE, _NOT_INSTALLED = 0, 7
 _NO_RESULT = (-1, 1)

@@ -11,7 +11,7 @@ import msgspec
 
 from cib.document import Document
 from cib.tree.xml import Element, elements, finder
-from cib.typed.transient import transient_values
+from cib.typed.transient_node_attributes import transient_values
 from cib.values.scalars import is_true, leading_integer
 
 

@@ -12,13 +12,13 @@ import copy
 from collections.abc import Callable
 from typing import NamedTuple
 
-from cib.grammar.integrity import integrity
 from cib.schema import Grammars, conformance
 from cib.tree.schema_versions import NONE, schema_names
 from cib.tree.xml import Element, shell_of
-from cib.upgrade.to_2 import upgrade_to_2
-from cib.upgrade.to_3 import upgrade_to_3
-from cib.upgrade.to_4 import upgrade_to_4
+from cib.upgrade.to_schema_2 import upgrade_to_2
+from cib.upgrade.to_schema_3 import upgrade_to_3
+from cib.upgrade.to_schema_4 import upgrade_to_4
+from cib.validation.integrity import integrity
 from cib.values.reports import Report
 
 

@@ -29,7 +29,7 @@ class Report(msgspec.Struct):
     attribute: str = ""
     """The name of the invalid attribute, if the element has it."""
     column: int = 0
-    """Column in that line, from 1; 0 when it is not known (`cib.tree.places` finds it)."""
+    """Column in that line, from 1; 0 when it is not known (`cib.tree.source_positions` finds it)."""
     resources: tuple[str, ...] = ()
     """The resources in a constraint loop, or the primitive that cannot be promoted."""
     value: str = ""

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from console.actions.jobs import DONE, Job
-from crmd.asker import one_line
-from ipc.note import Note, render
+from crmd.requester import one_line
+from ipc.log.record import Note, render
 
 EVENT = "console.did"
 _TEXT_MAX = 500

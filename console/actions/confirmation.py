@@ -9,7 +9,7 @@ import secrets
 
 import msgspec
 
-from console.actions.kinds import Order
+from console.actions.definitions import Order
 from console.actions.preview import Preview
 
 VALID_S = 300

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from cib.errors import AccessDeniedError, InvalidRequestError, NoQuorumError, NotKeptError, SchemaError
 from cib.requests import Write
-from console.actions.order_queue import DryRunResult, Shown
+from console.actions.action_queue import DryRunResult, Shown
 from crmd.client import ClientError
 from manage.backend import Backend
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 _VERDICTS = {each.rc for each in (AccessDeniedError, InvalidRequestError, NoQuorumError, NotKeptError, SchemaError)}
 """The errors that reject a preview. Other errors can result from an outdated copy of the CIB."""

@@ -11,9 +11,9 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from console.actions.kinds import Order
+from console.actions.definitions import Order
 from ipc import exit_codes
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 JOBS_MAX = 100
 """The number of jobs to keep. Older jobs are dropped together with their undo data."""

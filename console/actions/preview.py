@@ -9,23 +9,23 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
+from console.actions.catalogue import command_of, danger_warning, title_of
+from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import ActionDefinition, Order, simulate_action
-from console.actions.of_nodes import FENCING_ACTIONS
-from console.actions.orders import command_of, danger_warning, title_of
-from console.picture import Snapshot
+from console.actions.node_actions import FENCING_ACTIONS
+from console.snapshot import Snapshot
 from ipc import exit_codes
-from manage.comparison import differences
+from manage.common.failure import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.removed_while_running import not_configured, predict_removal
 from manage.configuration.sections import primitives
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.simulation.plans import PlannedStep
 from manage.simulation.status_copy import StatusCopy
+from manage.simulation.transition_steps import PlannedStep
 from manage.simulation.unfenceable_nodes import out_of_reach
-from pengine.collector import paused_gc
+from manage.text_diff import differences
+from pengine.gc_pause import paused_gc
 
 NAMELESS = "cluster"
 """The confirmation text for a cluster that has no name."""

@@ -21,8 +21,8 @@ from manage.agents.metadata import (
     standards,
 )
 from manage.backend import Backend
-from manage.ground.failure import Failure
-from manage.language.agents import agent_text, find_agent
+from manage.common.failure import Failure
+from manage.language.agent_names import agent_text, find_agent
 from manage.language.objects import AgentSpec
 
 FRESH_S = 600.0

@@ -9,12 +9,12 @@ from msgspec import Struct
 from cib.tree.xml import Element, children, descendants
 from console.drafts.draft import Draft, copy_of, rejecting_invalid_characters
 from console.drafts.store import Drafts
-from console.drafts.texts import lines_of, replace_from_text
+from console.drafts.text_editing import lines_of, replace_from_text
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
 from manage.configuration.object_order import as_loaded
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
 from manage.language.secret_values import MASK, is_masked
 
 

@@ -9,8 +9,8 @@ from console.drafts.fields import Field, FieldGroup, field_of
 from manage.language.constraint_items import KINDS
 from manage.language.objects import Colocation, ConfigurationObject, Location, Order
 from manage.language.parse import parse_line
-from manage.language.translation import write
-from manage.language.words import quote
+from manage.language.word_splitting import quote
+from manage.language.xml_conversion import write
 
 Constraint = Location | Colocation | Order
 _SCORE = Setting(

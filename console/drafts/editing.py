@@ -15,7 +15,7 @@ from console.drafts.fields import Field, FieldGroup
 from console.drafts.forms import MetadataLookup, filled, form_of, parse_element
 from console.drafts.removing import remove
 from console.drafts.resources import free_name, new_primitive
-from console.drafts.texts import (
+from console.drafts.text_editing import (
     add_lines,
     lines_of,
     object_of,
@@ -25,12 +25,12 @@ from console.drafts.texts import (
     xml_of_object,
 )
 from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError, did_you_mean
+from manage.configuration.comments import comment_lines
 from manage.configuration.load_objects import replace_objects
-from manage.configuration.remarks import comment_lines
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.ground.failure import Failure
 from manage.language.objects import (
     AttributeSet,
     Colocation,
@@ -41,7 +41,7 @@ from manage.language.objects import (
     Properties,
     RawXml,
 )
-from manage.language.translation import write
+from manage.language.xml_conversion import write
 
 SETS = ("property", "rsc_defaults", "op_defaults")
 NEW_KINDS = ("primitive", "group", "clone", "location", "colocation", "order", *SETS, "text", "all")

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
-from cib.catalogue.problems import problem
 from cib.catalogue.setting import Setting
-from manage.ground.errors import did_you_mean
+from cib.catalogue.value_checks import problem
+from manage.common.language_errors import did_you_mean
 from manage.language.objects import AttributeSet, Pair
 from manage.language.secret_values import MASK, is_masked
 

@@ -27,8 +27,8 @@ from manage.language.objects import (
     Primitive,
     Properties,
 )
-from manage.language.read import NotExpressible
-from manage.language.translation import read
+from manage.language.xml_conversion import read
+from manage.language.xml_reading import NotExpressible
 
 MetadataLookup = Callable[[AgentSpec], AgentMetadata | None]
 """A function that returns an agent's metadata."""

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, clone, new_element, parent_of, tag_of, to_line
+from manage.configuration.comments import comment_lines
 from manage.configuration.load_objects import replace_objects
-from manage.configuration.remarks import comment_lines
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.objects import ConfigurationObject, RawXml
-from manage.language.read import NotExpressible
-from manage.language.translation import read
+from manage.language.xml_conversion import read
+from manage.language.xml_reading import NotExpressible
 
 
 def remove(copy: WorkingCopy, name: str) -> None:

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import time
 
+from console.actions.catalogue import ActionDefinition, Order, ProgressCallback
+from console.actions.configuration_backend import WithoutStatus
 from console.actions.dry_run import MemoryBackend
-from console.actions.orders import ActionDefinition, Order, ProgressCallback
-from console.actions.without_status import WithoutStatus
 from console.drafts.draft import Draft, DraftStage, copy_of
-from console.drafts.masks import masks_left
+from console.drafts.masked_secrets import masks_left
 from ipc import exit_codes
 from manage.backend import Backend
+from manage.common.failure import Failure
 from manage.configuration.commit import Conflict, commit
-from manage.ground.failure import Failure
 
 APPLY = "draft.apply"
 """The action that applies a draft. Its target, `DRAFT.STAGE`, identifies the stage that was previewed."""

@@ -8,14 +8,14 @@ from msgspec import Struct
 
 from cib.tree.xml import Element
 from console.drafts.draft import Draft, DraftedConfiguration
-from console.drafts.review import DraftProblem
-from console.drafts.texts import with_members
-from manage.comparison import differences
+from console.drafts.text_editing import with_members
+from console.drafts.validation import DraftProblem
 from manage.configuration.merge_documents import MergeConflict
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import PATTERNS
+from manage.text_diff import differences
 
 _CONTEXT = 20
 """The number of context lines in a diff, enough to show almost any object in full."""

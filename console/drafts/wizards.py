@@ -12,20 +12,20 @@ from cib.configuration import fenceable_nodes
 from cib.tree.xml import descendants
 from console.drafts.fields import Field, FieldGroup, field_of
 from ipc import exit_codes
-from manage.actions.fencing_devices import DeviceArguments, devices, lines, questions
+from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions
 from manage.agents.metadata import AgentMetadata
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
 from manage.configuration.load_objects import load_objects
 from manage.configuration.properties import property_value
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
 from manage.language.parse import parse_line
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import WizardError, fill, is_wanted, value_problem
+from manage.wizards.autodetect import with_detected_values
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
-from manage.wizards.describing import format_default
-from manage.wizards.filling import WizardError, fill, is_wanted, value_problem
-from manage.wizards.finding import with_detected_values
-from manage.wizards.placing import apply_wizard
-from manage.wizards.values import KINDS
+from manage.wizards.descriptions import format_default
+from manage.wizards.parameter_types import KINDS
 
 _RARE = ("broadcast", "iflabel", "nic")
 """Parameters that are collapsed by default."""

@@ -8,14 +8,14 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from cib.tree.xml import parse_xml, to_line
-from console.actions.orders import Order
+from console.actions.catalogue import Order
 from console.history.cache import FileCache
 from console.history.node_archive import Missing, NodeArchive
-from console.history.undoing import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
+from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
 from console.history.versions import Version, archived_versions, configuration, describe_version, find
-from manage.actions.taking_back import changed_secrets
-from manage.comparison import configuration_differences
+from manage.actions.undo import changed_secrets
 from manage.language.secret_values import without_secrets
+from manage.text_diff import configuration_differences
 
 _WHOLE = 1_000_000
 """A diff context large enough to include every line."""

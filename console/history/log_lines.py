@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 
 from console.history.node_archive import Missing, NodeArchive
-from console.history.time_range import read_entries
-from manage.history.events import is_notable
+from console.history.node_log import read_entries
+from manage.history.log_filters import is_notable
 from manage.report.masking import Masking
 
 LINES_MAX = 1000

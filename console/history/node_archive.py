@@ -18,14 +18,14 @@ from msgspec.structs import replace
 
 from cib.disk.archive_listing import ARCHIVE, HEAD_BYTES
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.history.commits import read_document
-from manage.history.kept_file import StoredFile, stored_file_at
-from manage.history.kept_inputs import NAME_OF_INPUT, execution_time
+from manage.common.failure import Failure
+from manage.history.cib_versions import read_document
 from manage.history.log_files import with_rotated
 from manage.history.log_window import last_written
+from manage.history.scheduler_inputs import NAME_OF_INPUT, execution_time
 from manage.history.source import VERSIONS, HistorySource, NodeLogs
-from pengine.local_zone import process_zone
+from manage.history.stored_file import StoredFile, stored_file_at
+from pengine.local_timezone import process_zone
 
 Read = Callable[[str, str], Awaitable[int]]
 """A function that opens a root-only file by kind and name, and returns its descriptor."""

@@ -10,13 +10,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec import Struct
 
 from console.history.node_archive import Missing, NodeArchive
-from console.history.time_range import read_entries
+from console.history.node_log import read_entries
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.packing import packed
-from manage.history.commits import read_document
-from manage.history.kept_file import StoredFile
+from manage.common.compression import packed
+from manage.common.failure import Failure
+from manage.history.cib_versions import read_document
 from manage.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
+from manage.history.stored_file import StoredFile
 from manage.report.masking import Masking
 
 LOG_BYTES_MAX = 8 << 20

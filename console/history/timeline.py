@@ -11,16 +11,16 @@ from msgspec.structs import replace
 
 from console.history.cache import FileCache
 from console.history.node_archive import Missing, NodeArchive
-from console.history.pictures import plan_summary
-from console.history.time_range import read_entries
+from console.history.node_log import read_entries
+from console.history.snapshots import plan_summary
 from console.history.versions import Version, all_versions, versions_of
-from manage.ground.failure import Failure
-from manage.ground.packing import plain_name
+from manage.common.compression import plain_name
+from manage.common.failure import Failure
 from manage.history.log_entry import LogEntry
 from manage.history.log_window import Window, entries_after
-from manage.history.narration import build_timeline
 from manage.history.timeline import Happening, Kind
 from manage.history.timeline import merge_timelines as joined
+from manage.history.timeline_builder import build_timeline
 from manage.report.masking import Masking
 
 AFTER_S = 600.0

@@ -13,18 +13,18 @@ from cib.errors import CibError
 from console.history.cache import FileCache, stamp
 from console.history.node_archive import Missing, NodeArchive
 from ipc import exit_codes
-from ipc.digits import is_number
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.history.commits import (
+from ipc.text.integers import is_number
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
+from manage.history.cib_versions import (
     ArchivedVersion,
     archived_versions_in,
     changes_between,
     configuration_in,
     read_cib_header,
 )
-from manage.history.kept_file import StoredFile
-from manage.status.change_words import labels_that_may_undo
+from manage.history.stored_file import StoredFile
+from manage.status.change_labels import labels_that_may_undo
 
 READ_BYTES_MAX = 8 << 20
 """The amount of uncached data compared per request, starting with the newest versions."""

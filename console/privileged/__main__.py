@@ -15,10 +15,10 @@ import sys
 from contextlib import suppress
 
 from console.privileged.process import PrivilegedProcess, log_note
-from console.privileged.serving import WebSettings, path_of, peer_of, proxy_of
-from crmd.remote_access.files import UnusableFile
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from console.privileged.web_settings import WebSettings, path_of, peer_of, proxy_of
+from crmd.remote_access.credential_files import UnusableFile
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 
 PORT = 7630
 """The default port, which is the same as Hawk's."""

@@ -11,11 +11,11 @@ from pyroute2 import IPRoute
 from cib.errors import CibError
 from cib.store import DOCUMENT
 from cib.tree.xml import parse_xml
-from crmd.remote_access.files import CA, CA_KEY, OWN_CA, UnusableFile, read_private
-from ipc.modes import confine, make_directory
-from ipc.whole_files import replace_file
+from crmd.remote_access.credential_files import CA, CA_KEY, OWN_CA, UnusableFile, read_private
+from ipc.files.atomic_write import replace_file
+from ipc.files.permissions import confine, make_directory
 from manage.certificates import InvalidCertificate, issue_for_browsers, make_ca, names_in
-from manage.configuration.addresses_check import virtual_ips
+from manage.configuration.virtual_ip_check import virtual_ips
 
 OWN = "console.pem"
 """The administrator's key and certificate chain, next to ha.cf. This file takes precedence."""

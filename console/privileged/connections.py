@@ -22,8 +22,9 @@ from crmd.messages import (
 )
 from crmd.serving.read_only import only_reads
 from crmd.wire import MalformedClientMessage, decode_reply, decode_request, encode
-from ipc import exit_codes, unix
-from ipc.blocking import DaemonUnreachable, FramedSocket
+from ipc import exit_codes
+from ipc.transport import unix_sockets
+from ipc.transport.blocking_client import DaemonUnreachable, FramedSocket
 
 CONNECTIONS_MAX = 256
 PROGRAM = "console"
@@ -156,11 +157,11 @@ async def proxy_read_only(outside: socket.socket, controller: socket.socket) -> 
         far.close()
 
 
-async def _connection(connected: socket.socket) -> unix.Connection:
-    return unix.Connection(*await asyncio.open_unix_connection(sock=connected))
+async def _connection(connected: socket.socket) -> unix_sockets.Connection:
+    return unix_sockets.Connection(*await asyncio.open_unix_connection(sock=connected))
 
 
-async def _pass_requests(near: unix.Connection, far: unix.Connection) -> None:
+async def _pass_requests(near: unix_sockets.Connection, far: unix_sockets.Connection) -> None:
     with suppress(MalformedClientMessage):  # A malformed request ends the connection.
         while (payload := await near.receive()) is not None:
             request = decode_request(payload)
@@ -171,7 +172,7 @@ async def _pass_requests(near: unix.Connection, far: unix.Connection) -> None:
                 near.send(encode(Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, _REFUSED)))
 
 
-async def _pass_answers(far: unix.Connection, near: unix.Connection) -> None:
+async def _pass_answers(far: unix_sockets.Connection, near: unix_sockets.Connection) -> None:
     while (payload := await far.receive()) is not None:
         near.send(payload)
         await near.drain()

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import msgspec
 
-from cib.access.lists import EXEMPT
+from cib.access.acls import EXEMPT
 from console.privileged.sessions import KEY_BYTES, VALID_S, LoginSession, read, renewed, sign
-from crmd.remote_access.files import SESSIONS, USERS, UnusableFile, read_private, users_of
+from crmd.remote_access.credential_files import SESSIONS, USERS, UnusableFile, read_private, users_of
 from crmd.remote_access.users import Password, RemoteUsers, without_token
-from ipc.whole_files import replace_file
+from ipc.files.atomic_write import replace_file
 
 WORD_S = 60
 """The lifetime of a one-time code from `crm console open`."""

@@ -7,8 +7,8 @@ from urllib.parse import urlsplit
 
 from msgspec import Struct
 
-from manage.ground.failure import Failure
-from manage.ground.text_files import text_of
+from manage.common.failure import Failure
+from manage.common.text_files import text_of
 
 FILE = "clusters"
 CLUSTERS_MAX, ADDRESSES_MAX = 100, 8

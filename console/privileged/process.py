@@ -27,15 +27,15 @@ from console.privileged.certificate import (
 )
 from console.privileged.connections import Connections
 from console.privileged.logins import SessionManager
-from console.privileged.questions import RequestHandler
-from console.privileged.serving import InheritedDescriptors, WebSettings
-from crmd.remote_access.files import UnusableFile
-from ipc.credentials import peer_credentials
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
+from console.privileged.request_handler import RequestHandler
+from console.privileged.web_settings import InheritedDescriptors, WebSettings
+from crmd.remote_access.credential_files import UnusableFile
+from ipc.access.peer_credentials import peer_credentials
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from ipc.log.record import Note, render
 from ipc.module_command import module_command
-from ipc.note import Note, render
-from ipc.unix import Listener
+from ipc.transport.unix_sockets import Listener
 from manage.certificates import InvalidCertificate, fingerprint, names_and_expiry
 
 PRUNE_INTERVAL_S = 2.0

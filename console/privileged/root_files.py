@@ -19,7 +19,7 @@ import msgspec
 from cib.disk.archive_listing import ARCHIVE
 from console.privileged.other_clusters import FILE as CLUSTERS
 from console.privileged.other_clusters import other_clusters
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.history.source import INPUTS, log_of
 
 LIST = "list"

@@ -15,21 +15,21 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.answers.access import AccessScreen, access_screen, acl_users, members, rights
-from console.answers.access import Groups as GroupsOf
 from console.page_thread import PageThread
-from console.picture import Snapshot
 from console.privileged.accounts import AccessRegister
+from console.snapshot import Snapshot
+from console.view_models.access import AccessScreen, access_screen, acl_users, members, rights
+from console.view_models.access import Groups as GroupsOf
 from console.web.account import END, AccountOperations, Revocation
-from console.web.bodies import body_of, form_of
-from console.web.groups import Groups
-from console.web.head_values import Head
+from console.web.error_responses import API
+from console.web.layout_values import Head
 from console.web.pages import render
-from console.web.problems import API
+from console.web.request_bodies import body_of, form_of
 from console.web.request_context import context_of
+from console.web.user_groups import Groups
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.ground.failure import Failure
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
 
 PLACE = "/access"
 _ORDER_BYTES_MAX = 4096

@@ -17,15 +17,15 @@ from starlette.requests import Request
 
 from console.history.node_archive import Missing, NodeArchive, end_of, own_archive, report_archives
 from console.page_thread import PageThread
+from console.web.error_responses import API
 from console.web.other_consoles import UnreachableConsole
-from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
 from manage.history.source import HistorySource
-from pengine.local_zone import process_zone
+from pengine.local_timezone import process_zone
 
 Part = TypeVar("Part")
 HERE = "here"

@@ -13,16 +13,16 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.answers.overview import Overview
 from console.page_thread import PageThread
 from console.privileged.other_clusters import FILE, OtherCluster
-from console.web.head_values import Head
+from console.view_models.overview import Overview
+from console.web.error_responses import API
+from console.web.layout_values import Head
 from console.web.other_consoles import ask_console
 from console.web.pages import render
-from console.web.problems import API
 from console.web.request_context import context_of
-from ipc.decoding import from_json
-from manage.ground.failure import Failure
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
 from manage.status.finding import WRONG
 
 PLACE = "/clusters"

@@ -9,20 +9,20 @@ from starlette.routing import Route
 
 from cib.tree.xml import Element
 from console.drafts.agents import agent_named, all_agents
-from console.drafts.texts import lines_of, object_of
+from console.drafts.text_editing import lines_of, object_of
 from console.drafts.wizards import wizard_named
-from console.picture import Snapshot
+from console.snapshot import Snapshot
 from console.web.draft_context import DraftContext
-from console.web.problems import API
+from console.web.error_responses import API
 from ipc import exit_codes
+from manage.common.failure import Failure
 from manage.configuration.as_json import values_of
 from manage.configuration.show import select, xml_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.language.agents import full_name
+from manage.language.agent_names import full_name
 from manage.language.secret_values import PATTERNS
 from manage.wizards.definition import load, names
-from manage.wizards.describing import as_entry, as_value
+from manage.wizards.descriptions import as_entry, as_value
 
 LINES, XML = ("text/x-crm", "text/plain"), ("application/xml", "text/xml")
 _V1 = f"{API}v1"

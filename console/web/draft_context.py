@@ -11,23 +11,23 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.kinds import Order
-from console.actions.order_queue import ActionQueue, Shown
+from console.actions.action_queue import ActionQueue, Shown
+from console.actions.definitions import Order
 from console.drafts.agents import KnownAgents
 from console.drafts.draft import Draft, DraftedConfiguration
-from console.drafts.review import DraftProblem, agents_in, problems_of
 from console.drafts.store import Drafts, apply_request
+from console.drafts.validation import DraftProblem, agents_in, problems_of
 from console.drafts.views import DraftView, build_draft_view
 from console.page_thread import PageThread
-from console.picture import Snapshot
-from console.web.confirming import ConfirmationFlow
-from console.web.head_values import Head
+from console.snapshot import Snapshot
+from console.web.action_confirmation import ConfirmationFlow
+from console.web.error_responses import path_of, problem
+from console.web.layout_values import Head
 from console.web.pages import render
-from console.web.problems import path_of, problem
 from console.web.request_context import context_of
 from ipc import exit_codes
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
 from manage.language.objects import AgentSpec
 
 Result = TypeVar("Result")

@@ -15,16 +15,16 @@ from console.drafts.agents import agent_named, all_agents
 from console.drafts.draft import Draft
 from console.drafts.editing import VIEWS, EditTarget, OpenedObject, form, lines, open_object, save, xml
 from console.drafts.forms import agent_of, as_stored, fill_and_validate
-from console.picture import Snapshot
-from console.web.bodies import form_of
+from console.snapshot import Snapshot
 from console.web.draft_context import PLACE, DraftContext, reasons
-from console.web.problems import path_of
+from console.web.error_responses import path_of
+from console.web.request_bodies import form_of
 from console.web.request_context import context_of
-from ipc.limits import CONFIGURATION_BYTES_MAX
+from ipc.size_limits import CONFIGURATION_BYTES_MAX
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
 from manage.language.objects import AgentSpec
 
 _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "mysql", "VirtualDomain", "exportfs")

@@ -10,23 +10,23 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
-from cib.catalogue.objects import OBJECTS
+from cib.catalogue.object_kinds import OBJECTS
 from console.drafts.browser_copy import BrowserCopy, browser_backup, restore_draft
 from console.drafts.editing import SETS
 from console.drafts.removing import remove, revert
 from console.drafts.store import apply_request
-from console.picture import Snapshot
-from console.web.bodies import form_of
-from console.web.confirming import PATIENCE_S, needs_login
+from console.snapshot import Snapshot
+from console.web.action_confirmation import PATIENCE_S, needs_login
 from console.web.draft_context import PLACE, DraftContext, reasons, status_of
+from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
-from ipc.decoding import from_json
-from ipc.limits import CONFIGURATION_BYTES_MAX
+from ipc.size_limits import CONFIGURATION_BYTES_MAX
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import select
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
 
 LISTED_MAX = 500
 COMPARED_MAX = 5

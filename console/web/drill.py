@@ -12,27 +12,27 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from cib.catalogue.in_force import EffectiveOptions
+from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options
-from console.actions.side_process import ForkedWorker
+from console.actions.forked_worker import ForkedWorker
 from console.cluster_feed import ClusterFeed
 from console.page_thread import PageThread
 from console.web import what_if
-from console.web.confirming import PATIENCE_S
-from console.web.head_values import Head
+from console.web.action_confirmation import PATIENCE_S
+from console.web.error_responses import API, problem
+from console.web.layout_values import Head
 from console.web.pages import render
-from console.web.problems import API, problem
 from console.web.request_context import RequestContext, context_of
-from console.what_if.losses import Losses, losses
-from crmd.incidents.files import ONLY_STARTS, NodeIncidents
+from console.what_if.drill_results import Losses, losses
 from crmd.incidents.last_drill import Drilled, newest_drill
-from crmd.incidents.starts import Starts
+from crmd.incidents.operation_timings import Starts
+from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
 from crmd.messages import FencingChecked
 from ipc import exit_codes
-from manage.actions.other_nodes import PARALLEL_NODES_MAX
+from manage.actions.node_commands import PARALLEL_NODES_MAX
+from manage.common.failure import Failure
 from manage.drill import text
 from manage.drill.evidence import Evidence, with_ha_cf
-from manage.ground.failure import Failure
 
 PLACE = "/drill"
 FRESH_S = 10.0

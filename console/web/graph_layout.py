@@ -10,7 +10,7 @@ from collections import Counter
 
 from msgspec import Struct
 
-from console.answers.resource_graph import GraphBox, GraphComponent, GraphEdge
+from console.view_models.resource_graph import GraphBox, GraphComponent, GraphEdge
 
 WIDTH, MARGIN = 340, 60
 BOX_HEIGHT, NOTE_HEIGHT, GAP = 46, 16, 18

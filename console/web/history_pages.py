@@ -11,19 +11,19 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.answers.last_operations import events
-from console.history.undoing import ROLL_BACK, UNDO_VERSION, RollbackActions
+from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
 from console.page_thread import PageThread
-from console.picture import Snapshot
-from console.web.asked_time import kinds_in, requested_range
+from console.snapshot import Snapshot
+from console.view_models.last_operations import events
 from console.web.cluster_history import HistoryScope
-from console.web.head_values import Head
+from console.web.error_responses import API, problem
 from console.web.history import HistoryQueries, ReportDownload
+from console.web.history_query import kinds_in, requested_range
+from console.web.layout_values import Head
 from console.web.pages import render
-from console.web.problems import API, problem
 from console.web.request_context import context_of
 from ipc import exit_codes
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from manage.history.timeline import KINDS
 
 HISTORY = "/history"

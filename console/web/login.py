@@ -19,12 +19,12 @@ from console.privileged.client import PrivilegedClient
 from console.privileged.messages import LoggedIn, Refused
 from console.privileged.sessions import VALID_S
 from console.web.account import Revocation
-from console.web.bodies import form_of
-from console.web.own_login import ENTER, cookie_of
+from console.web.error_responses import API, path_of, problem
+from console.web.local_login import ENTER, cookie_of
 from console.web.pages import render
-from console.web.problems import API, path_of, problem
+from console.web.request_bodies import form_of
 from console.web.request_context import RequestContext, current_url
-from console.web.subjects import COOKIE, Subscriptions
+from console.web.subscriptions import COOKIE, Subscriptions
 from ipc import exit_codes
 
 LOGIN, LOGOUT = "/login", "/logout"

@@ -8,33 +8,33 @@ from collections.abc import Iterable
 import msgspec
 from starlette.routing import BaseRoute, Route
 
+from console.actions.action_queue import Shown
+from console.actions.catalogue import Order
 from console.actions.jobs import Job
-from console.actions.order_queue import Shown
-from console.actions.orders import Order
-from console.answers.constraints import Constraints
-from console.answers.fencing import Fencing
-from console.answers.findings import Health
-from console.answers.incidents import Record
-from console.answers.last_operations import Event
-from console.answers.nodes import Node, NodeDetails
-from console.answers.overview import Overview
-from console.answers.resource_details import ResourceDetails
-from console.answers.resources import Chosen, ResourceFilter
 from console.drafts.views import DraftView
 from console.history.changes import Changes
-from console.history.decisions import Decision
 from console.history.log_lines import Lines
 from console.history.timeline import Story
+from console.history.transitions import Decision
 from console.history.versions import Versions
-from console.web.acting import Consent
+from console.view_models.constraints import Constraints
+from console.view_models.fencing import Fencing
+from console.view_models.findings import Health
+from console.view_models.incidents import Record
+from console.view_models.last_operations import Event
+from console.view_models.nodes import Node, NodeDetails
+from console.view_models.overview import Overview
+from console.view_models.resource_details import ResourceDetails
+from console.view_models.resources import Chosen, ResourceFilter
+from console.web.action_routes import Consent
 from console.web.clusters import Headlines
-from console.web.elsewhere import Seen
-from console.web.problems import API, ProblemDetails
+from console.web.error_responses import API, ProblemDetails
+from console.web.peer_status import Seen
 from console.web.what_if import Question
 from console.what_if.consequences import Supposed
-from console.what_if.losses import Losses
+from console.what_if.drill_results import Losses
 from ipc.version import VERSION
-from pengine.explain.service_values import Service
+from pengine.explain.service_types import Service
 
 
 class _Nodes(msgspec.Struct):

@@ -13,11 +13,11 @@ import msgspec
 
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import Refused
-from console.web.problems import ProblemDetails
+from console.web.error_responses import ProblemDetails
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
 
 ANSWER_S = 3.0
 """The total timeout for connecting, sending a request and reading the response."""

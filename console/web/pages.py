@@ -13,9 +13,9 @@ import msgspec
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from cib.values.scalars import readable_interval
-from console.actions.orders import Order
-from console.answers.wording import begun
-from manage.ground.durations import human_duration
+from console.actions.catalogue import Order
+from console.view_models.capitalisation import begun
+from manage.common.durations import human_duration
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 

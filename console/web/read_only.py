@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from cib.access.lists import Subject, acls_apply, may_write_something
-from console.answers.permitted_orders import AclSnapshot, OperatorSnapshot
+from cib.access.acls import Subject, acls_apply, may_write_something
 from console.document_source import LoadedCib
-from console.picture import Snapshot, SnapshotCache
-from manage.actions.access_roles import OPERATE, role_of
+from console.snapshot import Snapshot, SnapshotCache
+from console.view_models.permitted_actions import AclSnapshot, OperatorSnapshot
+from manage.actions.acl_roles import OPERATE, role_of
 from manage.backend import Backend
 
 

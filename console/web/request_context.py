@@ -10,7 +10,7 @@ from msgspec import Struct
 from starlette.requests import Request
 from starlette.responses import Response
 
-from console.picture import SnapshotCache
+from console.snapshot import SnapshotCache
 from console.web.account import AccountOperations
 from console.web.user_feed import UserFeed
 from manage.backend import Backend

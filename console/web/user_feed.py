@@ -7,11 +7,11 @@ import time
 
 import msgspec
 
-from console.answers.overview import overview
 from console.cluster_feed import ClusterFeed
 from console.page_thread import PageThread
-from console.picture import SnapshotCache
-from manage.ground.failure import Failure
+from console.snapshot import SnapshotCache
+from console.view_models.overview import overview
+from manage.common.failure import Failure
 
 RESTS = 3
 """The pause between summaries, as a multiple of the last one's run time. It leaves CPU time to the cluster."""

@@ -15,20 +15,20 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.actions.slow_answers import BackgroundResults
+from console.actions.background_results import BackgroundResults
 from console.page_thread import PageThread
-from console.picture import Snapshot
-from console.web.bodies import body_of
-from console.web.confirming import PATIENCE_S
-from console.web.head_values import Head
+from console.snapshot import Snapshot
+from console.web.action_confirmation import PATIENCE_S
+from console.web.error_responses import API, problem
+from console.web.layout_values import Head
 from console.web.pages import render
-from console.web.problems import API, problem
+from console.web.request_bodies import body_of
 from console.web.request_context import RequestContext, context_of
 from console.what_if.consequences import Supposed, simulate_scenario
 from console.what_if.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.ground.failure import Failure
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
 
 PLACE = "/what-if"
 PROGRAM_S = 100.0

@@ -21,18 +21,18 @@ from console.drafts.wizards import (
     wizard_named,
     wizard_parts,
 )
-from console.picture import Snapshot
-from console.web.bodies import form_of
+from console.snapshot import Snapshot
 from console.web.draft_context import PLACE, DraftContext, reasons
+from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
-from manage.actions.fencing_choice import suggest_agents
+from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import AgentMetadata, agent_types
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError, did_you_mean
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.ground.failure import Failure
 from manage.language.objects import AgentSpec
-from manage.wizards.describing import preparations
+from manage.wizards.descriptions import preparations
 
 WIZARDS = "/wizards"
 

@@ -8,11 +8,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.document import Document
-from console.picture import Snapshot
+from console.snapshot import Snapshot
 from console.what_if.steps import LOST, STEPS_MAX, Supposition, inject_event
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.simulation.explanation import text_lines
+from manage.common.failure import Failure
+from manage.simulation.placement_explanation import text_lines
 from manage.simulation.status_copy import StatusCopy
 from manage.simulation.unfenceable_nodes import out_of_reach
 from manage.status.finding import RISK, WELL, WRONG

@@ -8,10 +8,10 @@ from msgspec import Struct
 
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.simulation.modifications import (
+from manage.simulation.injected_events import (
     ACTIVATING,
     GRANTING,
     OFFLINE,

@@ -8,7 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from cib.document import Document
-from cib.tree.name_values import values_of
+from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element
 from cib.values.scalars import interval_ms_or, is_true
 from crmd.alerts.events import KINDS, OWN_KINDS, AlertEvent, Kind

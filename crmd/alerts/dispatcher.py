@@ -14,18 +14,18 @@ from datetime import datetime
 import msgspec
 
 from cib.document import Document
+from crmd.alerts.agent_runner import USERS, AlertEnded, AlertRun, user
 from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
+from crmd.alerts.event_detection import AlertWatch
 from crmd.alerts.events import AlertEvent
-from crmd.alerts.running import USERS, AlertEnded, AlertRun, user
-from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, CibReplaced, Effect, Event
-from ipc.counted_notes import RateLimitedLog
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Note
+from ipc.log.rotation import sighup_blocked
 from ipc.module_command import child_command
-from ipc.note import Note
-from ipc.output import sighup_blocked
-from ipc.units import WallSeconds
+from ipc.time_units import WallSeconds
 from lrmd.agent_environment import base_environment
 
 MAX_OPEN = 200

@@ -16,9 +16,9 @@ from contextlib import suppress
 
 import msgspec
 
-from crmd.alerts.running import AlertEnded, AlertRun, kill_descendants, run
-from ipc.ordinary import reset_priority
-from ipc.output import follow_rotation
+from crmd.alerts.agent_runner import AlertEnded, AlertRun, kill_descendants, run
+from ipc.log.rotation import follow_rotation
+from ipc.system.process_priority import reset_priority
 
 AT_ONCE = 10
 """The maximum number of agents that run concurrently."""

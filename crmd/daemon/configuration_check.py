@@ -1,13 +1,13 @@
 """Checks a node's configuration files for errors before the node starts."""
 
-from cib.disk.start import file_errors
+from cib.disk.startup_recovery import file_errors
 from cib.document import Document
 from cib.errors import CibError
 from cib.schema import validate
-from crmd.classic.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
-from crmd.classic.plan import ImportPlan
-from crmd.classic.to_cib import ImportRefused, describe
-from ipc.directories import NodeDirectories
+from crmd.classic_import.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
+from crmd.classic_import.plan import ImportPlan
+from crmd.classic_import.to_cib import ImportRefused, describe
+from ipc.files.node_directories import NodeDirectories
 
 
 class UnusableConfiguration(ValueError):

@@ -20,36 +20,35 @@ from typing import Any, assert_never
 
 from msgspec.structs import replace
 
-from cib.access.lists import Subject, acls_apply, restrictions_for
-from cib.access.own_rights import Part
+from cib.access.acls import Subject, acls_apply, restrictions_for
+from cib.access.rights_summary import Part
 from cib.configuration import cluster_options
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica, ReplicaSettings
-from cib.replication.apart import Examine, PatchCopy, ReadDocument, TryOut
+from cib.replication.background_work import Examine, PatchCopy, ReadDocument, TryOut
 from cib.replication.events import Diverged, Persist
 from cib.requests import Request
 from cib.schema import separate_validator, validate
 from cib.store import Store, reason_of
 from crmd.alerts.dispatcher import AlertDispatcher
-from crmd.asker import Requester
-from crmd.classic.first_import import IMPORT_CLIENT, FirstImport
+from crmd.classic_import.first_import import IMPORT_CLIENT, FirstImport
 from crmd.controller import Controller
 from crmd.corosync_conf import CorosyncConf
-from crmd.daemon.apart_worker import ValidationThread
-from crmd.daemon.daily_check import CHECK_CLIENT, DailyFencingCheck
+from crmd.daemon.cli_server_process import ToolsProcess
+from crmd.daemon.daily_fencing_check import CHECK_CLIENT, DailyFencingCheck
 from crmd.daemon.drill_undo import UNDO_CLIENT, DrillUndo
-from crmd.daemon.errands import NodeTasks
 from crmd.daemon.event_loop import EventPump, boottime_ms
 from crmd.daemon.health_monitor import HealthMonitor
-from crmd.daemon.input_writer import InputWriter
-from crmd.daemon.link import ReconnectingClient
-from crmd.daemon.machine_links import RemoteNodeLinks
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
-from crmd.daemon.pe_inputs import InputFiles
-from crmd.daemon.pengine_worker import SchedulerProcess
+from crmd.daemon.node_tasks import NodeTasks
 from crmd.daemon.persistence import Persistence
-from crmd.daemon.tools_process import ToolsProcess
+from crmd.daemon.reconnecting_client import ReconnectingClient
+from crmd.daemon.remote_node_links import RemoteNodeLinks
+from crmd.daemon.scheduler_input_files import InputFiles
+from crmd.daemon.scheduler_input_writer import InputWriter
+from crmd.daemon.scheduler_process import SchedulerProcess
+from crmd.daemon.validation_thread import ValidationThread
 from crmd.events import (
     CibPatched,
     CibReplaced,
@@ -77,18 +76,19 @@ from crmd.events import (
     ToPolicyEngine,
 )
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH
-from crmd.incidents.files import DIRECTORY as INCIDENTS
-from crmd.incidents.files import IncidentFiles
+from crmd.incidents.storage import DIRECTORY as INCIDENTS
+from crmd.incidents.storage import IncidentFiles
 from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed, ReadIncidents
 from crmd.pacemaker_files import open_store
-from crmd.remote_access.authority_fetch import AuthorityFetch
-from crmd.remote_access.port import RemotePort
+from crmd.remote_access.certificate_fetch import AuthorityFetch
+from crmd.remote_access.proxy_supervisor import RemotePort
+from crmd.requester import Requester
 from crmd.serving.api import ClientApi
+from crmd.serving.cluster_summary import outline
+from crmd.serving.file_descriptor_limit import connections_that_fit, is_shortage
 from crmd.serving.masked_cib import MaskedCib
-from crmd.serving.open_files import connections_that_fit, is_shortage
-from crmd.serving.outline import outline
 from heartbeat.client import HeartbeatClient, ask_status
 from heartbeat.messages import (
     ControllerToHeartbeat,
@@ -100,14 +100,14 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc import exit_codes
-from ipc.counted_notes import RateLimitedLog
-from ipc.directories import NodeDirectories
-from ipc.frames import FrameTooLarge
-from ipc.limits import DOCUMENT_VARIABLE, limits_of
-from ipc.note import Note
-from ipc.output import follow_rotation, reopen_output
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Note
+from ipc.log.rotation import follow_rotation, reopen_output
+from ipc.size_limits import DOCUMENT_VARIABLE, limits_of
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
+from ipc.transport.framing import FrameTooLarge
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, ExecutorToController, Hello
 from stonith.fencer import Fencer

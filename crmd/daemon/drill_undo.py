@@ -13,9 +13,8 @@ from cib.document import Document
 from cib.typed.status_view import transient_attributes
 from cib.values.attribute_names import SHUTDOWN
 from crmd import drill_mark
-from crmd.asker import one_line
 from crmd.daemon.event_loop import boottime_ms
-from crmd.dc.drill_watch import DrillObservation, DrillWatch, Undo
+from crmd.dc.abandoned_drills import DrillObservation, DrillWatch, Undo
 from crmd.drill_mark import DrillMark
 from crmd.messages import (
     ApplyCib,
@@ -29,10 +28,11 @@ from crmd.messages import (
     PrivateValues,
     QueryPrivate,
 )
+from crmd.requester import one_line
 from ipc import exit_codes
-from ipc.counted_notes import RateLimitedLog
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Note
 from lrmd.agent_environment import base_environment
 
 UNDO_CLIENT = -3

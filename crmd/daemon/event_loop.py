@@ -7,9 +7,9 @@ from collections import deque
 from collections.abc import Callable
 
 from crmd.events import Effect, Event, FromExecutor, FromHeartbeat, Paused, WallClock
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 EVENTS_PER_TURN = 64
 TURN_MS = 20

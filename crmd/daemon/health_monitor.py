@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import msgspec
 
-from cib.catalogue.in_force import EffectiveOptions
+from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.alerts.events import AlertEvent
@@ -18,9 +18,9 @@ from crmd.alerts.health_changes import HealthChanges
 from crmd.daemon.background_job import run_job
 from crmd.health_report import EXPIRE_HEALTH, HealthReport, HealthRun
 from crmd.messages import ClusterState, Output
-from ipc.decoding import from_json
+from ipc.log.record import Note
 from ipc.module_command import child_command
-from ipc.note import Note
+from ipc.transport.safe_decoding import from_json
 
 DEMAND_S = 3600.0
 """How long the check keeps running after the last request for its result."""

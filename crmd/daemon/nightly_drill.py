@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.catalogue.in_force import EffectiveOptions
+from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
 from crmd.alerts.events import AlertEvent, drill_event
@@ -28,8 +28,8 @@ from crmd.incidents.last_drill import (
     save_drill_result,
 )
 from crmd.messages import ClientReply, ClusterState, Output, ReadIncidents
+from ipc.log.record import Note
 from ipc.module_command import child_command
-from ipc.note import Note
 
 DRILL_CLIENT = -2
 """The internal client number for fetching drill results from other members."""

@@ -14,18 +14,18 @@ from pathlib import Path
 
 from cib.disk.archive_listing import ARCHIVE
 from cib.disk.journal import JOURNAL
-from cib.disk.moved_values import Pair, redact_secrets
+from cib.disk.secret_redaction import Pair, redact_secrets
 from cib.document import Document
 from cib.errors import CibError
 from cib.replica import StoreEffect, StoreEvent
 from cib.store import ConflictingCopy, Store
-from cib.typed.initial import is_unconfigured
+from cib.typed.empty_cib import is_unconfigured
 from crmd import pacemaker_files
-from crmd.daemon.loop_thread import WorkerThread
+from crmd.daemon.worker_thread import WorkerThread
 from crmd.messages import Divergence
-from ipc.digits import is_number
-from ipc.modes import private
-from ipc.note import Note
+from ipc.files.permissions import private
+from ipc.log.record import Note
+from ipc.text.integers import is_number
 
 QUIET_S = 0.1
 """cib.xml is rewritten once there has been no change for this long."""

@@ -18,12 +18,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cib.requests import Request
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.outbox import DcOutbox
-from crmd.dc.resets import ClusterFencingStatus
 from crmd.messages import QueryNode
 from crmd.peer_messages import Forward, Term
 from crmd.timers import Timer, TimerOwner
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 GATE_TIMER = Timer(TimerOwner.DC, "gate")
 _ROUND_BITS = 32

@@ -16,9 +16,12 @@ from msgspec.structs import replace
 
 from cib.replication.history import Relation, choose, relation
 from crmd.dc.abort_reasons import Due
+from crmd.dc.action_execution import Execution
 from crmd.dc.cib_choice import chosen_member
-from crmd.dc.execution import Execution
+from crmd.dc.client_requests import DcClients
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join, JoinMember, JoinPhase
+from crmd.dc.node_states import NodeRegister
 from crmd.dc.outbox import (
     ActionWritten,
     AdoptCib,
@@ -37,12 +40,9 @@ from crmd.dc.outbox import (
     Upkeep,
 )
 from crmd.dc.pending_operations import pending_updates
-from crmd.dc.private_changes import PrivateChanges
-from crmd.dc.register import NodeRegister
+from crmd.dc.private_attribute_updates import PrivateChanges
 from crmd.dc.remote.nodes import RemoteNodes
-from crmd.dc.resets import ClusterFencingStatus
-from crmd.dc.tool_requests import DcClients
-from crmd.dc.withheld import WithheldActions
+from crmd.dc.withheld_actions import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
@@ -56,14 +56,14 @@ from crmd.peer_messages import (
     Results,
     Term,
 )
-from crmd.recorded import other_manager
+from crmd.recorded import other_cluster_manager
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.left_running import withheld_notice, withhold, without_starts
 from crmd.states import FsaInput, State
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
-from ipc.notice import OTHER, Notices, Topic
-from ipc.units import Milliseconds
+from ipc.status_notices import OTHER, Notices, Topic
+from ipc.time_units import Milliseconds
 from pengine.graph import Busy, Graph
 
 BEAT_TIMER = Timer(TimerOwner.DC, "beat")
@@ -578,8 +578,8 @@ class Coordinator:
             graph = without_starts(graph, len(self._cib.node_names()))
             notes = (*notes, f"No resources will be started until the fencing of {', '.join(unprobed)} has finished.")
         if elsewhere := {name: mark for name, mark in self._cib.under_other_manager().items() if name not in probed}:
-            graph = other_manager.probes_only(graph)
-            notes, plans = (*notes, other_manager.passive_notice(elsewhere)), ()
+            graph = other_cluster_manager.probes_only(graph)
+            notes, plans = (*notes, other_cluster_manager.passive_notice(elsewhere)), ()
         self._withheld.decided(planned, graph, now, partial=bool(self._held_resources))
         actions = self.execution.prepare(graph)
         busy = self.execution.busy
@@ -633,7 +633,7 @@ class Coordinator:
             self._plans = ()
             # All resources have been probed on these members, so their histories supersede their marks.
             marks = self._cib.under_other_manager().items()
-            going = [name for name, mark in marks if other_manager.is_about_to_go(mark, self._generation(name))]
+            going = [name for name, mark in marks if other_cluster_manager.is_about_to_go(mark, self._generation(name))]
             probed = (name for name in self.register.probed() if not self._withheld.may_include_probe(name))
             if requests := self._cib.clear_marks(name for name in probed if name not in going):
                 self._outbox.write(Upkeep("clear the marks of probed nodes"), requests, force=True)

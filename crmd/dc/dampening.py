@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from cib.requests import Request
-from crmd.dc.execution import Execution
+from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.messages import Done, UpdateAttribute
@@ -17,7 +17,7 @@ from crmd.outbox import Say
 from crmd.peer_messages import WAITING_VALUES, Dampened, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 DAMPEN_TIMER = Timer(TimerOwner.DC, "dampen")
 

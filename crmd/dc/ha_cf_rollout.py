@@ -17,7 +17,7 @@ from crmd.timers import Timer, TimerOwner
 from heartbeat.config.key_compatibility import ADVICE, accepts, key_conflicts
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from ipc import exit_codes
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 FILES_TIMER = Timer(TimerOwner.DC, "files")
 ANSWER_MS = 60_000

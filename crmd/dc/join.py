@@ -21,7 +21,7 @@ from crmd.outbox import Outbox
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term, result_key
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Member, PeerState
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import Finished
 
 JOIN_TIMER = Timer(TimerOwner.DC, "join")

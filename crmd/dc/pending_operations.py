@@ -13,7 +13,7 @@ from cib.requests import Request
 from cib.values.scalars import is_true
 from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import Operation
 
 LONG_MS = 1000

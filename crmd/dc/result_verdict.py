@@ -9,8 +9,8 @@ import msgspec
 from cib.status import recorded_task
 from cib.values.scalars import INFINITY, parse_score
 from crmd.dc.transition import Progress, Transition
-from crmd.recorded.orders import TransitionKey, meta
-from crmd.recorded.result_places import NOT_KEPT
+from crmd.recorded.graph_actions import TransitionKey, meta
+from crmd.recorded.operation_history import NOT_KEPT
 from lrmd.actions import is_probe
 from lrmd.messages import Finished, OcfExit, OperationStatus
 

@@ -17,7 +17,7 @@ from crmd.dc.result_verdict import Judgement
 from crmd.peer_messages import Recorded, ResultKey, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.result_places import (
+from crmd.recorded.operation_history import (
     history_slot,
     is_superseded,
     newest_calls,
@@ -26,7 +26,7 @@ from crmd.recorded.result_places import (
     unknown_resources,
 )
 from crmd.timers import Timer, TimerOwner
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import Finished, ResourceTable
 
 ARRIVED_TIMER = Timer(TimerOwner.DC, "arrived")

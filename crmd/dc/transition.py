@@ -1,8 +1,9 @@
 """The transition engine, which starts each action of a graph once, after its inputs are confirmed.
 
-It only decides when actions start and when the transition ends. `crmd.recorded.orders` builds the operations, and
-`crmd.dc.result_verdict` classifies their results. A failed action blocks its dependents. After an abort, actions below
-the abort's priority no longer start, but actions in flight still complete here, even while a newer transition runs.
+It only decides when actions start and when the transition ends. `crmd.recorded.graph_actions` builds the operations,
+and `crmd.dc.result_verdict` classifies their results. A failed action blocks its dependents. After an abort, actions
+below the abort's priority no longer start, but actions in flight still complete here, even while a newer transition
+runs.
 """
 
 from __future__ import annotations
@@ -15,10 +16,17 @@ import msgspec
 from cib.values.scalars import INFINITY
 from crmd.dc.in_flight_load import Load
 from crmd.outbox import Outbox
-from crmd.recorded.orders import RSC_OP, action_timeout_ms, concerned_nodes, jobs_max, migration_nodes, waits_for_result
+from crmd.recorded.graph_actions import (
+    RSC_OP,
+    action_timeout_ms,
+    concerned_nodes,
+    jobs_max,
+    migration_nodes,
+    waits_for_result,
+)
 from crmd.timers import Timer, TimerOwner
-from ipc.digits import is_signed_number
-from ipc.units import Milliseconds
+from ipc.text.integers import is_signed_number
+from ipc.time_units import Milliseconds
 from pengine.graph import PSEUDO_EVENT, Action, Busy, Graph, Synapse
 
 ACTION_TIMER = Timer(TimerOwner.DC, "action")

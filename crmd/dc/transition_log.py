@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from crmd.dc.transition import Completed
-from crmd.recorded.orders import interval_ms
-from ipc.note import Note
+from crmd.recorded.graph_actions import interval_ms
+from ipc.log.record import Note
 from pengine.graph import Action
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from crmd.incidents.records import Incident, Step
 from crmd.incidents.wording import step_of
-from pengine.causes.occurrence import Cause, Code, Interruption, Occurrence
+from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence
 
 STEPS_MAX = 30
 PLANNED = frozenset(

@@ -9,8 +9,8 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct
 
-from ipc.modes import make_directory
-from ipc.whole_files import replace_file
+from ipc.files.atomic_write import replace_file
+from ipc.files.permissions import make_directory
 
 LAST_DRILL = (1 << 62) + 1
 """The reserved `since_ms` value with which `ReadIncidents` returns the last drill result instead of incidents."""

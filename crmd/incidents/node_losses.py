@@ -5,10 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from crmd.drill_mark import DrillMark
-from crmd.incidents.facts import Fenced, FencingBegan, NodeLost
 from crmd.incidents.grouping import OpenIncidents
+from crmd.incidents.observations import Fenced, FencingBegan, NodeLost
 from crmd.incidents.records import Incident
-from pengine.causes.occurrence import Cause, Code, Interruption, Occurrence
+from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence
 
 
 class NodeLosses:

@@ -12,8 +12,8 @@ from cib.document import Document
 from cib.patches.patch import Patch
 from cib.typed.status_view import node_states
 from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
-from crmd.incidents.chronicle import IncidentBuilder
-from crmd.incidents.facts import Fact, FactCollector, PeersRan, fact_from_result
+from crmd.incidents.observations import Fact, FactCollector, PeersRan, fact_from_result
+from crmd.incidents.outage_detection import IncidentBuilder
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
 from pengine.wire import Look, Seen, Trace

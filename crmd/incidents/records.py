@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pengine.causes.occurrence import Code, Occurrence, StopReason
+from pengine.causes.incident_events import Code, Occurrence, StopReason
 
 SILENT = "silent"
 """The `value` of a node loss about which the observer knows only that no heartbeats arrived."""

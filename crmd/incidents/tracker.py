@@ -12,14 +12,14 @@ import msgspec
 from cib.document import Document
 from crmd.alerts.events import AlertEvent, service_event
 from crmd.events import Effect, Event
-from crmd.incidents.chronicle import IncidentBuilder, UnfinishedIncidents
-from crmd.incidents.files import IncidentFiles
+from crmd.incidents.operation_timings import Starts
+from crmd.incidents.outage_detection import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
-from crmd.incidents.starts import Starts
-from ipc.counted_notes import RateLimitedLog
-from ipc.note import Note
-from pengine.causes.occurrence import Result
-from pengine.explain.service_values import Service
+from crmd.incidents.storage import IncidentFiles
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Note
+from pengine.causes.incident_events import Result
+from pengine.explain.service_types import Service
 from pengine.wire import Look, Seen, Trace
 
 PAUSE_S = PAUSE_MS / 1000

@@ -6,8 +6,8 @@ Released tools match the prefixes "NODE lost" and "NODE fenced". No other logic 
 from __future__ import annotations
 
 from crmd.incidents.records import SILENT, Step
-from pengine.causes.occurrence import Code, Occurrence
-from pengine.explain.service_values import failure_description
+from pengine.causes.incident_events import Code, Occurrence
+from pengine.explain.service_types import failure_description
 
 _ATTEMPTS = {"start": "start", "stop": "stop", "promote": "promote", "demote": "demote", "migrate_to": "migrate"}
 _TEMPLATES: dict[str, str] = {

@@ -9,7 +9,7 @@ from __future__ import annotations
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.connection_results import CONNECTION, ConnectionOutcome
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.actions import CHANGES_STATE, is_expected
 from lrmd.messages import AgentTraits, Finished, OcfExit, Operation, OperationStatus, ResourceState
 

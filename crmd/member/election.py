@@ -24,7 +24,7 @@ from msgspec.structs import replace
 from crmd.outbox import Outbox, Say
 from crmd.peer_messages import Vote
 from crmd.timers import Timer, TimerOwner
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 VOTE_TIMER = Timer(TimerOwner.ELECTION, "votes")
 """The timeout for missing votes or an unresponsive collector."""

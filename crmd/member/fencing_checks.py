@@ -8,18 +8,18 @@ from msgspec.structs import replace
 
 from cib.configuration import fenceable_nodes
 from crmd.events import ToExecutor
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import CheckFencing, ClientReply, Failed, FencingChecked
 from crmd.outbox import Outbox
 from crmd.peer_messages import ForwardAnswer
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.fencing_link import AgentRuns, devices_of
+from crmd.recorded.fencer_adapter import AgentRuns, devices_of
 from ipc import exit_codes
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import KillOnce, Ran
-from stonith.checkup import Checkup
 from stonith.device import Device
+from stonith.device_check import Checkup
 from stonith.events import RunAgent
 from stonith.messages import DeviceAnswer
 

@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from cib.replication.history import HistoryPoint
 from crmd.member.accepted_dc import AcceptedDc, OfferVerdict
-from crmd.member.connections import Connections
 from crmd.member.local_executor import LocalExecutor
 from crmd.member.private_attributes import PrivateAttributes
+from crmd.member.remote_connections import Connections
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
     ABILITIES,
@@ -36,7 +36,7 @@ from crmd.recorded.cib_view import CibView
 from crmd.states import RECORDED
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Deaf, Member
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import OrderStamp, ResourceTable
 
 OFFER_TIMER = Timer(TimerOwner.MEMBER, "offer")

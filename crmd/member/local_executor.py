@@ -9,12 +9,12 @@ from __future__ import annotations
 import msgspec
 
 from crmd.events import ToExecutor
-from crmd.member.open_orders import Ending, ExecutorRequests
+from crmd.member.executor_requests import Ending, ExecutorRequests
+from crmd.member.local_resource_stop import ActiveResources, EverythingStopped, LocalStop
 from crmd.member.recorder import Recorder
-from crmd.member.shutdown import ActiveResources, EverythingStopped, LocalStop
 from crmd.outbox import Outbox
 from crmd.peer_messages import CancelOrder, ForgetOrder, Order
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import (
     Accepted,
     Agents,

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import msgspec
 
-from cib.access.lists import Subject, may_change_status
+from cib.access.acls import Subject, may_change_status
 from cib.configuration import voters
 from crmd.events import FencingRecorded, ToExecutor, ToHeartbeat
-from crmd.member.open_orders import ExecutorRequests
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.messages import Failed, FenceHistory, FenceRecords
 from crmd.messages import FenceRecord as ShownRecord
 from crmd.outbox import Outbox, Say
 from crmd.peer_messages import NO_TERM, FencingHere, OfFencer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.fencing_link import AgentRuns, devices_of
+from crmd.recorded.fencer_adapter import AgentRuns, devices_of
 from heartbeat.messages import Reset
 from ipc import exit_codes
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
 from lrmd.messages import KillOnce, Ran, RunOnce
 from stonith.device import FenceAction
 from stonith.events import (
@@ -41,8 +41,8 @@ from stonith.events import (
     SendFencer,
     WatchdogPromise,
 )
-from stonith.fenced_past import Instant, LastFencingTimes
 from stonith.fencer import Fencer
+from stonith.last_fencing_times import Instant, LastFencingTimes
 from stonith.messages import CLUSTER, FenceRecord, FencerMessage, ShareRecords
 
 

@@ -12,7 +12,7 @@ from heartbeat.messages import (
     ViewInstalled,
     Welcome,
 )
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 NO_CLUSTER = ClusterSettings(deadtime_ms=10_000)
 
@@ -31,7 +31,7 @@ class KnownMembership:
         self.left: dict[str, int] = {}
         """The last generation of each node that left cleanly and has not returned."""
         self.draining: tuple[str, ...] = ()
-        """The lost nodes that are still stopping their resources. See `crmd.dc.emptying`."""
+        """The lost nodes that are still stopping their resources. See `crmd.dc.draining_nodes`."""
         self.stop_failed: tuple[str, ...] = ()
         self.hold_until = Milliseconds(0)
         """The end of stop-grace, before which the resources of lost nodes are not recovered."""

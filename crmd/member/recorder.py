@@ -16,7 +16,7 @@ from crmd.events import ToExecutor
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import ResultKey, Results, result_key
 from crmd.timers import Timer, TimerOwner
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import Acknowledge, Finished
 
 RESEND_TIMER = Timer(TimerOwner.RECORDER, "resend")

@@ -1,7 +1,7 @@
 """The controller's typed interface to the CIB, addressed by node name.
 
 Read methods use the local replica's current document. Write methods only return requests, which change nothing until
-they are applied. `crmd.recorded.node_numbers` maps node names to IDs.
+they are applied. `crmd.recorded.node_ids` maps node names to IDs.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Protocol
 import msgspec
 
 from cib import status
-from cib.catalogue.runners import VERSION_ENDING
+from cib.catalogue.supported_classes import VERSION_ENDING
 from cib.configuration import (
     ClusterOptions,
     ConfiguredRemote,
@@ -39,16 +39,16 @@ from cib.typed.status_view import (
     remote_state,
     resource_history,
 )
-from cib.typed.transient import foreign_names, transient_values
+from cib.typed.transient_node_attributes import foreign_names, transient_values
 from cib.values.attribute_names import DIGESTS_ALL, DIGESTS_SECURE, LEFT_RUNNING, SHUTDOWN, UNFENCED, failures_of
-from cib.values.other_manager_mark import OTHER_MANAGER
+from cib.values.other_cluster_manager import OTHER_MANAGER
 from cib.values.parameter_digests import operation_digest, restart_digest, secure_digest
 from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
-from crmd.recorded import last_roles, live_migrations, other_manager
+from crmd.recorded import last_roles, live_migrations, other_cluster_manager
 from crmd.recorded.left_running import LeftResource, LeftRunningMark, marks, to_text
-from crmd.recorded.node_numbers import NodeNumbers
-from crmd.recorded.result_places import kept
+from crmd.recorded.node_ids import NodeNumbers
+from crmd.recorded.operation_history import kept
 from heartbeat.messages import ClusterSettings, Engine
 from ipc.version import NAME, VERSION
 from lrmd.actions import CHANGES_STATE
@@ -168,7 +168,7 @@ class CibView:
         return transient_values(self.document, self.id_of(name))
 
     def private(self, name: str) -> dict[str, str]:
-        """Return a node's transient attributes that are marked as private (`crmd.dc.private_changes`)."""
+        """Return a node's transient attributes that are marked as private (`crmd.dc.private_attribute_updates`)."""
         return transient_values(self.document, self.id_of(name), only_private=True)
 
     def history(self, name: str, resource: str = "") -> tuple[HistoryEntryView, ...]:
@@ -420,7 +420,7 @@ class CibView:
 
     def under_other_manager(self) -> dict[str, dict[str, str]]:
         """Return the nodes that are marked as running another cluster manager, with the attributes in each mark."""
-        return other_manager.marked(nodes(self.document))
+        return other_cluster_manager.marked(nodes(self.document))
 
     def clear_marks(self, names: Iterable[str]) -> list[Request]:
         """Return the requests that delete the left-running and other-manager marks of nodes whose state is

@@ -14,7 +14,7 @@ from cib.requests import Request
 from cib.status import HistoryResource, is_recorded_failure, record_last_role
 from cib.typed.status_view import history_attributes, recorded_agent, resource_history
 from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.result_places import may_run
+from crmd.recorded.operation_history import may_run
 from lrmd.actions import ACTIVATING, STONITH, may_be_active
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus, ResourceState, ResourceTable, outer_name
 

@@ -20,8 +20,8 @@ import msgspec
 
 from cib.configuration import ConfiguredNode
 from cib.values.attribute_names import LEFT_RUNNING
-from crmd.recorded.orders import meta
-from ipc.digits import is_number
+from crmd.recorded.graph_actions import meta
+from ipc.text.integers import is_number
 from lrmd.messages import inner_name
 from pengine.graph import PSEUDO_EVENT, Action, Graph, Synapse
 

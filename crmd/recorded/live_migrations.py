@@ -20,7 +20,7 @@ from cib import status
 from cib.requests import Request
 from cib.typed.status_view import HistoryEntryView
 from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.orders import META, TransitionKey
+from crmd.recorded.graph_actions import META, TransitionKey
 from lrmd.actions import is_probe
 from lrmd.messages import Finished, OcfExit, OperationStatus
 from pengine.graph import ANNOUNCED

@@ -14,7 +14,7 @@ from cib.typed.status_view import RemoteStateView, erased_resources, remote_stat
 from cib.values.attribute_names import SHUTDOWN
 from crmd.recorded import last_roles, live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.result_places import kept
+from crmd.recorded.operation_history import kept
 from lrmd.messages import OperationStatus, ResourceTable
 
 STOPPED_THERE = "its cluster software was stopped"

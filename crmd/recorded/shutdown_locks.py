@@ -19,7 +19,7 @@ from cib.status import HistoryResource, record_shutdown_lock
 from cib.typed.status_view import shutdown_lock, shutdown_locks
 from cib.values.scalars import leading_integer
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.orders import SHUTDOWN_LOCK
+from crmd.recorded.graph_actions import SHUTDOWN_LOCK
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
 
 _STOPPED = (("stop", OcfExit.OK), ("monitor", OcfExit.NOT_RUNNING))

@@ -17,11 +17,11 @@ import msgspec
 
 from crmd.client_errors import ClientError, NotConnected
 from crmd.messages import Done, Failed, Login
-from crmd.remote_access.files import CA, DEFAULT_PORT, REQUEST_BYTES_MAX, UnusableFile, client_context
+from crmd.remote_access.credential_files import CA, DEFAULT_PORT, REQUEST_BYTES_MAX, UnusableFile, client_context
 from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
-from ipc.blocking import FramedSocket, Unreachable
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import FramedSocket, Unreachable
 
 LOGIN_S = 20.0
 """How long the connection and the login may take together."""

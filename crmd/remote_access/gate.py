@@ -18,17 +18,17 @@ import msgspec
 
 from crmd.log import NoteLog
 from crmd.messages import Failed
-from crmd.remote_access.files import USERS, UnusableFile, server_context, stamp, users_of
+from crmd.remote_access.credential_files import USERS, UnusableFile, server_context, stamp, users_of
 from crmd.remote_access.limits import AddressLimits, block_of
 from crmd.remote_access.session import Authenticated, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
 from crmd.remote_access.users import RemoteUsers
 from ipc import exit_codes
-from ipc.counted_notes import RateLimitedLog
-from ipc.directories import NodeDirectories
-from ipc.frames import FrameTooLarge
-from ipc.note import Level, Note
-from ipc.output import follow_rotation
-from ipc.units import Milliseconds
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Level, Note
+from ipc.log.rotation import follow_rotation
+from ipc.time_units import Milliseconds
+from ipc.transport.framing import FrameTooLarge
 
 ADDRESS_VARIABLE = "PACEKEEPER_REMOTE_ADDRESS"
 """The variable that sets the listening address. The default is all addresses."""

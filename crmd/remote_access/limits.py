@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections import Counter
 from ipaddress import IPv4Address, ip_address, ip_network
 
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 CONNECTIONS_MAX = 256
 """The total connection limit. Ordinary users cannot take the last `UNAUTHENTICATED_MAX` connections."""
 OF_ONE_USER_MAX = 32
 """The connection limit per authenticated user. It does not apply to hacluster."""
 EXEMPT = ("", "root", "hacluster")
-"""A copy of `cib.access.lists.EXEMPT`, because importing it would load the XML library."""
+"""A copy of `cib.access.acls.EXEMPT`, because importing it would load the XML library."""
 UNAUTHENTICATED_MAX = 64
 """The total limit on unauthenticated connections."""
 UNAUTHENTICATED_PER_ADDRESS_MAX = 8

@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from crmd.messages import ActFor, Done, Failed, Login
-from crmd.remote_access.files import REQUEST_BYTES_MAX
+from crmd.remote_access.credential_files import REQUEST_BYTES_MAX
 from crmd.remote_access.users import Password, PasswordCache, RemoteUsers
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes
-from ipc.decoding import msgpack_decoder
-from ipc.frames import FrameTooLarge, encode_frame
+from ipc.transport.framing import FrameTooLarge, encode_frame
+from ipc.transport.safe_decoding import msgpack_decoder
 
 LOGIN_BYTES_MAX = 4096
 HANDSHAKE_S = 5.0

@@ -20,7 +20,6 @@ from cib.replication.dry_run import WriteConditions
 from cib.requests import Request
 from cib.tree.xml import finder
 from cib.tree.xpath_cost import CostlyExpression, is_costly
-from crmd.asker import Requester, one_line
 from crmd.messages import (
     ActFor,
     ApplyCib,
@@ -62,23 +61,25 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
+from crmd.requester import Requester, one_line
 from crmd.serving import audit, dry_runs
-from crmd.serving.disks import DiskReader
-from crmd.serving.fair_turns import FairSemaphore
+from crmd.serving.disk_status import DiskReader
+from crmd.serving.fair_semaphore import FairSemaphore
 from crmd.serving.listener import LARGE_BYTES, ClientAcceptor, ToolClient, subject_of, unread_text
-from crmd.serving.machine_channels import MachineChannel
-from crmd.serving.machine_rights import authorise_remote_request
 from crmd.serving.masked_cib import MaskedCib
 from crmd.serving.query_process import AT_ONCE, QueryProcesses
 from crmd.serving.quotas import CONNECTIONS_MAX, QuotaExceeded
+from crmd.serving.remote_node_channels import MachineChannel
+from crmd.serving.remote_node_permissions import authorise_remote_request
 from crmd.serving.subscription import LocalCib, ReadableCib, Subscription
 from crmd.wire import MalformedClientMessage, decode_request
 from heartbeat.messages import Status
-from ipc import exit_codes, unix
-from ipc.frames import MAX_FRAME_BYTES
-from ipc.limits import MIB, limits_of
-from ipc.note import Note
-from ipc.permissions import Privilege, describe_permitted_users, may
+from ipc import exit_codes
+from ipc.access.permission_table import Privilege, describe_permitted_users, may
+from ipc.log.record import Note
+from ipc.size_limits import MIB, limits_of
+from ipc.transport import unix_sockets
+from ipc.transport.framing import MAX_FRAME_BYTES
 
 MAX_OUTSTANDING = 64
 """The maximum number of unanswered requests per connection."""
@@ -163,9 +164,9 @@ class ClientApi:
         self._query_turns = FairSemaphore(AT_ONCE, of_one=1, kept=1)
         self._state: ClusterState | None = None
 
-    async def listen(self, path: Path) -> unix.Listener:
+    async def listen(self, path: Path) -> unix_sockets.Listener:
         """Start accepting connections on the Unix socket at `path`."""
-        server = await unix.serve(path, self._connected)
+        server = await unix_sockets.serve(path, self._connected)
         server.set_backlog(self._connections_max)
         return server
 
@@ -215,7 +216,7 @@ class ClientApi:
     def _subscriptions(self) -> list[Subscription]:
         return [subscription for client in self._clients.values() for subscription in client.subscriptions]
 
-    async def _connected(self, accepted: unix.Connection) -> None:
+    async def _connected(self, accepted: unix_sockets.Connection) -> None:
         try:
             client = await self._reception.admit(accepted)
         except Exception as error:

@@ -12,7 +12,6 @@ import shlex
 from typing import NamedTuple
 
 from cib.requests import Request
-from crmd.asker import Requester, one_line
 from crmd.messages import (
     ApplyCib,
     ChangeFiles,
@@ -30,6 +29,7 @@ from crmd.messages import (
     RunCommand,
     UpdateAttribute,
 )
+from crmd.requester import Requester, one_line
 from heartbeat.file_changes import (
     AddKey,
     AddNode,
@@ -43,7 +43,7 @@ from heartbeat.file_changes import (
     SetTimes,
 )
 from ipc import exit_codes
-from ipc.note import Level, Note
+from ipc.log.record import Level, Note
 
 CHANGED, REFUSED, FAILED, ASKED = "tool.changed", "tool.refused", "tool.failed", "tool.asked"
 REFUSALS = (exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.NO_PERMISSION)

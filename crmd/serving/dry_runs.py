@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.errors import CibError
 from cib.operations import read
 from cib.replication.dry_run import WriteConditions, try_writes

@@ -12,20 +12,21 @@ from pathlib import Path
 
 import msgspec
 
-from cib.access.lists import EXEMPT, Subject
-from crmd.asker import NAME_MAX, UNKNOWN_PROGRAM, Requester, one_line, program_name
+from cib.access.acls import EXEMPT, Subject
 from crmd.messages import ActFor, CibApplied, ClientReply, ClusterState, Failed
-from crmd.serving.machine_channels import MachineChannel
+from crmd.requester import NAME_MAX, UNKNOWN_PROGRAM, Requester, one_line, program_name
 from crmd.serving.masked_cib import MaskedCib
 from crmd.serving.quotas import CONNECTIONS_MAX, SILENT_S, ConnectionSlot, QuotaExceeded, UserQuotas
+from crmd.serving.remote_node_channels import MachineChannel
 from crmd.serving.subscription import Subscription
 from crmd.wire import encode, number_of
-from ipc import exit_codes, unix
-from ipc.accounts import groups_of
-from ipc.counted_notes import RateLimitedLog
-from ipc.frames import FrameTooLarge
-from ipc.limits import DOCUMENT_VARIABLE
-from ipc.note import Note
+from ipc import exit_codes
+from ipc.access.user_groups import groups_of
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Note
+from ipc.size_limits import DOCUMENT_VARIABLE
+from ipc.transport import unix_sockets
+from ipc.transport.framing import FrameTooLarge
 
 LARGE_BYTES = 256 * 1024
 """The size from which a message is treated as large. A reply of this size takes about 2 ms."""
@@ -45,10 +46,10 @@ REFUSED_REQUEST_MAX = 64 * 1024
 _LENGTH_BYTES = 4
 
 
-class ToolConnection(unix.Connection):
+class ToolConnection(unix_sockets.Connection):
     """A local client's connection, which reads each request's length separately from its body."""
 
-    def __init__(self, accepted: unix.Connection) -> None:
+    def __init__(self, accepted: unix_sockets.Connection) -> None:
         """Wrap a newly accepted connection that has not been used yet."""
         super().__init__(accepted._reader, accepted._writer)  # noqa: SLF001 - both are one connection
         self.who = accepted.who
@@ -101,7 +102,7 @@ class ToolClient:
     asker: Requester
     shares: UserQuotas
     user: str = ""
-    """The user whose ACLs apply, formatted by `cib.access.lists.Subject`. Empty for privileged users."""
+    """The user whose ACLs apply, formatted by `cib.access.acls.Subject`. Empty for privileged users."""
     subscriptions: list[Subscription] = field(default_factory=list)
     outstanding: set[int] = field(default_factory=set)
     answered: asyncio.Event = field(default_factory=asyncio.Event)
@@ -163,7 +164,7 @@ class ClientAcceptor:
         self._known: dict[int, tuple[str, str]] = {}
         self._looking_up: dict[int, asyncio.Task[tuple[str, str]]] = {}
 
-    async def admit(self, accepted: unix.Connection) -> ToolClient | None:
+    async def admit(self, accepted: unix_sockets.Connection) -> ToolClient | None:
         """Return the client for a new connection. If it exceeds a quota, reject and log it, and return None."""
         connection, peer, now = ToolConnection(accepted), accepted.peer, asyncio.get_running_loop().time()
         seat = ConnectionSlot(

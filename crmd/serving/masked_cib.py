@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator
 
 from msgspec.structs import replace
 
-from cib.access.lists import Subject
-from cib.access.own_rights import Part
+from cib.access.acls import Subject
+from cib.access.rights_summary import Part
 from cib.document import Document
 from cib.operations import read
 from cib.requests import Request

@@ -20,9 +20,9 @@ from crmd.serving.dry_runs import DryRun
 from crmd.serving.query_worker import DRY_RUN, Query, QueryResult
 from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
-from ipc.limits import MIB
+from ipc.log.rotation import sighup_blocked
 from ipc.module_command import child_command
-from ipc.output import sighup_blocked
+from ipc.size_limits import MIB
 
 PROCESSOR_S_MAX = 5.0
 ELAPSED_S_MAX = 45.0

@@ -7,13 +7,13 @@ import sys
 
 import msgspec
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
 from crmd.serving import dry_runs
-from ipc.ordinary import reset_priority
+from ipc.system.process_priority import reset_priority
 
 NICENESS = 10
 DRY_RUN = "--dry-run"
@@ -21,7 +21,7 @@ DRY_RUN = "--dry-run"
 
 
 class Query(msgspec.Struct, frozen=True):
-    """A query, the CIB to run it on, and the ACL subject (formatted by `cib.access.lists.Subject`)."""
+    """A query, the CIB to run it on, and the ACL subject (formatted by `cib.access.acls.Subject`)."""
 
     query: Request
     user: str

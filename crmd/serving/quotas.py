@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from ipc.limits import MIB
+from ipc.size_limits import MIB
 
 CONNECTIONS_MAX = 512
 """The total connection limit. A quarter is reserved for trusted users, and any other user may have an eighth."""

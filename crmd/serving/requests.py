@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from cib.access.lists import Subject, may_change_status
+from cib.access.acls import Subject, may_change_status
 from cib.configuration import known_node_id, voteless_nodes
 from cib.errors import CibError
 from cib.operations import read
@@ -20,8 +20,8 @@ from cib.replica_messages import Outcome
 from cib.requests import Request as CibRequest
 from crmd.dc.ha_cf_rollout import NOT_ALL
 from crmd.events import ClientAsked, ToClient, ToExecutor
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import (
     ApplyCib,
     ChangeFiles,
@@ -51,7 +51,7 @@ from crmd.peer_messages import DAMPENING, ERRANDS, FILES, Forward, ForwardAnswer
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 
 WAIT_TIMER = Timer(TimerOwner.TOOLS, "wait")

@@ -6,7 +6,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from cib.access.own_rights import Part
+from cib.access.rights_summary import Part
 from cib.errors import CibError
 from cib.requests import Request
 from crmd.messages import CibChanged, CibContent, ClientReply, ClusterState, Failed
@@ -48,7 +48,7 @@ class ReadableCib:
     """The CIB filtered by one user's ACLs."""
 
     def __init__(self, replica: LocalCib, user: str) -> None:
-        """Create the view. `user` is formatted by `cib.access.lists.Subject`, and is empty for unrestricted access."""
+        """Create the view. `user` is formatted by `cib.access.acls.Subject`, and is empty for unrestricted access."""
         self._replica = replica
         self._user = user
 

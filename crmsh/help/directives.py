@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from crmsh.caller.wrapping import wrapped
+from crmsh.invocation.line_wrapping import wrapped
 from heartbeat.config.reference import DIRECTIVES, FILE_FORMAT, DirectiveHelp
 
 _WIDTH = 79

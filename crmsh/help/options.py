@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
-from cib.catalogue.problems import any_of
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
 from cib.catalogue.setting import Setting
+from cib.catalogue.value_checks import any_of
 
 _VALUES = {
     "boolean": "true or false",

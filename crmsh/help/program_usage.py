@@ -7,7 +7,7 @@ import os
 from contextlib import redirect_stdout, suppress
 from importlib import import_module
 
-from crmsh.caller.frame import Tool
+from crmsh.invocation.tool_runner import Tool
 from crmsh.warm.alone import overview
 from host.commands import COMMANDS, HOST_COMMANDS
 

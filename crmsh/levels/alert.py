@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 from datetime import datetime
 
+from crmd.alerts.agent_runner import AlertRun, run, user
 from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
 from crmd.alerts.events import KINDS, OWN_KINDS, AlertEvent, Kind, example_event
-from crmd.alerts.running import AlertRun, run, user
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lrmd.agent_environment import base_environment
-from manage.ground.errors import did_you_mean
+from manage.common.language_errors import did_you_mean
 
 
 def test(session: ShellSession, arguments: list[str]) -> None:

@@ -8,16 +8,16 @@ from contextlib import redirect_stderr, redirect_stdout
 
 from cib.tree.xml import MalformedXml, parse_xml, to_text
 from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
-from crmsh.caller.opening import file_backend
-from crmsh.caller.shadow_copies import shadow_path
+from crmsh.invocation.cib_selection import file_backend
+from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.shell.candidates import source
+from crmsh.shell.completion_sources import source
 from crmsh.tools import crm_simulate
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 from manage.backend import Backend, BackendError, FileBackend
-from manage.ground.errors import did_you_mean
-from manage.ground.options import UsageError
-from manage.simulation.modifications import (
+from manage.common.language_errors import did_you_mean
+from manage.common.option_parser import UsageError
+from manage.simulation.injected_events import (
     ACTIVATING,
     FAILING,
     GRANTING,
@@ -31,7 +31,7 @@ from manage.simulation.modifications import (
     TicketModified,
 )
 from manage.simulation.status_copy import StatusCopy
-from manage.status.activity import active_nodes
+from manage.status.queries import active_nodes
 
 EXIT_CODES = ("success", "generic", "args", "unimplemented", "perm", "installed", "configured", "not_running",
               "master", "failed_master")  # fmt: skip

@@ -12,20 +12,20 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from crmd.client_errors import ClientError
+from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import with_confirmation_flags
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
-from crmsh.levels.waiting import wait_until_idle
 from heartbeat.cluster_queries import FORCE_VARIABLE
-from ipc.digits import is_number
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
+from ipc.text.integers import is_number
 from manage.actions.editing import set_property
-from manage.actions.other_nodes import is_local_node, known_nodes, put_file, run_on
+from manage.actions.node_commands import is_local_node, known_nodes, put_file, run_on
 from manage.backend import BackendError
-from manage.comparison import differences
+from manage.text_diff import differences
 
 if TYPE_CHECKING:
     from crmsh.levels import (
-        adoption,
+        cluster_adopt,
         cluster_backup,
         cluster_check,
         cluster_drill,
@@ -44,10 +44,10 @@ if TYPE_CHECKING:
         node_removal,
     )
     from crmsh.shell import value_completion
-    from host.corosync import here as corosync_here
+    from host.corosync import local_corosync as corosync_here
     from host.corosync import processes as corosync_processes
 else:
-    adoption = on_demand("crmsh.levels.adoption")
+    cluster_adopt = on_demand("crmsh.levels.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.cluster_backup")
     cluster_check = on_demand("crmsh.levels.cluster_check")
     cluster_drill = on_demand("crmsh.levels.cluster_drill")
@@ -61,7 +61,7 @@ else:
     cluster_restart = on_demand("crmsh.levels.cluster_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
-    corosync_here = on_demand("host.corosync.here")
+    corosync_here = on_demand("host.corosync.local_corosync")
     corosync_processes = on_demand("host.corosync.processes")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.key_rotation")
@@ -330,7 +330,7 @@ LEVEL = Level(
                 "remove this node from the cluster permanently", arguments=("-y|-F",), example="leave"),
         Command("address", _serialized("address", cluster_leave.address), "address OLD NEW",
                 "update a node's IP address on all nodes", minimum=2, maximum=2, example="address 10.0.0.2 10.0.0.12"),
-        Command("adopt", adoption.adopt, "adopt [--keep-corosync | --back] [-y]",
+        Command("adopt", cluster_adopt.adopt, "adopt [--keep-corosync | --back] [-y]",
                 "migrate a running cluster from Pacemaker or Heartbeat", maximum=1,
                 arguments=("--keep-corosync|--back",), changes=True, example="adopt"),
         Command("engine", cluster_engine.engine, "engine [heartbeat|corosync] [-y]", "show or change the cluster stack",
@@ -371,5 +371,5 @@ LEVEL = Level(
         Command("wait_for_startup", wait, "wait_for_startup [SECONDS]", "wait until the cluster is idle", maximum=1,
                 example="wait_for_startup 60"),
     ),
-    below={"remote": "crmsh.levels.remote"},
+    below={"remote": "crmsh.levels.remote_administration"},
 )  # fmt: skip

@@ -21,18 +21,18 @@ from crmsh.levels.cluster_join import (
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework import DRY_RUN_OPTIONS, CommandError, ShellSession
-from host.backups import restoring, survivors, taking
+from host.backups import creation, restoring, surviving_nodes
 from host.backups.archive import BackupOrigin
-from host.backups.fitting import RestorePlan, is_address, plan_restore
+from host.backups.restore_plan import RestorePlan, is_address, plan_restore
 from host.joining import on_corosync
-from host.joining.first_start import RUNS_S_MAX
-from host.joining.machine import other_software, this_machine
+from host.joining.bootstrap import RUNS_S_MAX
+from host.joining.host_facts import other_software, this_machine
 from host.joining.messages import Finding
 from host.joining.node_files import JoinFiles
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import BackendError
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 _POLL_S = 0.2
 
@@ -46,15 +46,15 @@ def backup(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"backup: unexpected argument '{more[0]}': usage: backup FILE")
     directories = NodeDirectories.from_environment()
     document = _newest_document(session, directories)
-    taken = taking.create_backup(document, directories)
+    taken = creation.create_backup(document, directories)
     refuse_findings(
-        session, list(taking.missing_secrets(document, taken)), "the backup would be incomplete; nothing was written"
+        session, list(creation.missing_secrets(document, taken)), "the backup would be incomplete; nothing was written"
     )
     if is_trial:
         tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
         session.out("\n".join(str(tops[file.place] / file.name) for file in taken.files))
         return
-    taking.write(taken, path, replaces_any=session.force)
+    creation.write(taken, path, replaces_any=session.force)
     session.info(f"{path} contains the configuration and {len(taken.files)} files, including keys and passwords")
     session.info(
         "store the backup on another machine, readable only by root; it does not contain application settings or data"
@@ -65,7 +65,7 @@ def _newest_document(session: ShellSession, directories: NodeDirectories) -> Doc
     try:
         state = session.backend.client().state()
     except BackendError:
-        document = taking.stored_document(directories)
+        document = creation.stored_document(directories)
         session.warning("the cluster is not running on this node: another node may have a newer configuration")
         return document
     if not (state.dc and state.quorate):
@@ -77,7 +77,7 @@ def _newest_document(session: ShellSession, directories: NodeDirectories) -> Doc
 def restore(session: ShellSession, arguments: list[str]) -> None:
     """Restore this machine from a backup, as the node with the same host name."""
     path, more, is_trial = _parse_arguments(session, arguments, "restore [-y] FILE [OLD=NEW…]")
-    moved, saved, here = _parse_address_changes(more), taking.read(path), this_machine()
+    moved, saved, here = _parse_address_changes(more), creation.read(path), this_machine()
     node = plan_restore(saved, here, moved, str(path))
     made = time.strftime("%Y-%m-%d %H:%M", time.localtime(saved.origin.made_at))
     session.info(f"{path} was created on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
@@ -148,14 +148,18 @@ def _parse_address_changes(words: list[str]) -> dict[str, str]:
 def _survivors(node: RestorePlan, here: str) -> dict[str, bool]:
     """Return the nodes that are still running, each mapped to whether it has quorum."""
     if node.ring is None:
-        return {name: beat.quorate for name, beat in survivors.listen_for_heartbeats(node.config, node.keys).items()}
-    return survivors.running_corosync_nodes(
+        return {
+            name: beat.quorate for name, beat in surviving_nodes.listen_for_heartbeats(node.config, node.keys).items()
+        }
+    return surviving_nodes.running_corosync_nodes(
         node.config, {name: its for name, its in node.ring.addresses.items() if name != here}
     )
 
 
 def _at_old_addresses(node: RestorePlan, moved: Mapping[str, str]) -> Iterator[Finding]:
-    for address in survivors.reachable_addresses(node.config, (old for old in moved if old not in moved.values())):
+    for address in surviving_nodes.reachable_addresses(
+        node.config, (old for old in moved if old not in moved.values())
+    ):
         yield Finding(f"a node still runs at the old address {address}", "power it off first")
 
 

@@ -10,21 +10,21 @@ from ipaddress import ip_address
 from msgspec.structs import replace
 
 from crmd.client import ClientError
-from crmd.remote_access.authority_fetch import is_in_use
+from crmd.remote_access.certificate_fetch import is_in_use
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import is_link_local, on_device
 from heartbeat.file_changes import NodeNow
-from host.health.members_alike import Aspect, compare, refused_nodes
-from host.joining import shared_authority
+from host.health.node_consistency import Aspect, compare, refused_nodes
+from host.joining import ca_distribution
+from host.joining.host_facts import addresses_of, interfaces, other_software
 from host.joining.join_checks import about_resolving
-from host.joining.machine import addresses_of, interfaces, other_software
 from host.joining.messages import Finding
-from host.joining.whole_packets import AddressPair, about_packets
-from ipc.directories import NodeDirectories
+from host.joining.mtu_check import AddressPair, about_packets
+from ipc.files.node_directories import NodeDirectories
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.backend import BackendError
-from manage.ground.remedy import Remedy
+from manage.common.remedy import Remedy
 from manage.status.finding import RISK, WELL, WRONG
 from manage.status.finding import Finding as Line
 
@@ -61,7 +61,7 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     if problems := tuple(replace(each, level=WRONG) if each.level == RISK else each for each in watchdogs):
         subjects.append(Aspect("watchdog fencing works", problems))
     if is_in_use(session.backend.parsed()):
-        lacking = _converted(shared_authority.compare(config, [member.node for member in told.members]))
+        lacking = _converted(ca_distribution.compare(config, [member.node for member in told.members]))
         subjects.append(Aspect("all members have the certificate for remote nodes", lacking))
     lines = [line for subject in subjects for line in subject.findings or [Line(WELL, subject.well)]]
     session.out("\n".join(finding.line(int(time.time())) for finding in lines))

@@ -11,18 +11,18 @@ import msgspec
 
 from crmsh.levels.framework import CommandError, ShellSession
 from ipc import exit_codes
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
+from manage.common.language_errors import did_you_mean
 from manage.drill import text
 from manage.drill.evidence import gather
 from manage.drill.forecast import Forecaster, abbreviated_list
-from manage.ground.errors import did_you_mean
 from manage.status.finding import WRONG
 
 if TYPE_CHECKING:
-    from crmsh.levels import cluster_drill_random, cluster_real_drill
+    from crmsh.levels import cluster_drill_live, cluster_drill_random
 else:
     cluster_drill_random = on_demand("crmsh.levels.cluster_drill_random")
-    cluster_real_drill = on_demand("crmsh.levels.cluster_real_drill")
+    cluster_drill_live = on_demand("crmsh.levels.cluster_drill_live")
 
 _FLAGS = ("--pairs", "--json")
 _ACCEPT = "--accept"
@@ -37,7 +37,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         cluster_drill_random.drill_at_random(session, arguments)
         return
     if any(word.partition("=")[0] in _FOR_REAL for word in arguments):
-        cluster_real_drill.drill(session, arguments)
+        cluster_drill_live.drill(session, arguments)
         return
     accepted, arguments = _without_accepted(arguments)
     if unknown := [word for word in arguments if word.startswith("-") and word not in _FLAGS]:

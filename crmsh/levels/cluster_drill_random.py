@@ -11,18 +11,18 @@ from contextlib import closing, suppress
 import msgspec
 
 from crmd.client import names_server
-from crmsh.caller.opening import live_backend
-from crmsh.caller.shadow_copies import shadow_path
+from crmsh.invocation.cib_selection import live_backend
+from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import FILE_BYTES_MAX
-from host.corosync import here
+from host.corosync import local_corosync
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure
 from manage.drill import random_text
 from manage.drill.evidence import Evidence, gather
 from manage.drill.random_drill import SEEDS, Tally, fencing_times, run_simulator
 from manage.drill.random_messages import Played, Request
-from manage.ground.failure import Failure
 
 OPTIONS = ("--random", "--seed")
 HOURS_MAX = 10_000
@@ -94,7 +94,7 @@ def _request(session: ShellSession, hours: float, seed: int) -> Request:
                 ha_cf = file.read(FILE_BYTES_MAX + 1)
         except OSError as error:
             raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None
-        corosync_conf = here.read_text() if here.is_engine() else ""
+        corosync_conf = local_corosync.read_text() if local_corosync.is_engine() else ""
     return Request(cib, int(time.time()), seed, hours, ha_cf, corosync_conf, operations, fencing_times(evidence))
 
 

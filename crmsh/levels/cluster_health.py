@@ -7,7 +7,7 @@ import time
 import msgspec
 
 from crmsh.levels.framework import CommandError, ShellSession
-from host.health.examining import examine
+from host.health.runner import examine
 from manage.status.checks import check_results
 from manage.status.finding import WELL, WRONG
 

@@ -25,19 +25,19 @@ from crmsh.levels.cluster_join import (
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import canonical_address, is_link_local, on_device
+from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.corosync_nodes import LINKS_MAX
-from heartbeat.config.engine import ENGINES
 from heartbeat.messages import Engine
-from host.corosync import here
-from host.joining.first_start import create_cluster, first_files
-from host.joining.inviting import VALID_MIN
+from host.corosync import local_corosync
+from host.joining.bootstrap import create_cluster, first_files
+from host.joining.host_facts import interfaces, other_software
+from host.joining.invitation_control import VALID_MIN
 from host.joining.join_checks import about_name
 from host.joining.links import networks
-from host.joining.machine import interfaces, other_software
 from host.joining.messages import Interface
 from host.joining.node_files import JoinFiles
-from ipc.directories import NodeDirectories
-from manage.actions.fencing_choice import suggest_agents
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.fence_agent_detection import suggest_agents
 
 NAME_DEFAULT = "hacluster"
 _NAME = re.compile(r"\w[\w .-]{0,62}")
@@ -69,8 +69,8 @@ def init(session: ShellSession, arguments: list[str]) -> None:
         return
     wishes = _parse_arguments(arguments)
     on_corosync = wishes.engine == "corosync"
-    if on_corosync and not here.is_installed():
-        raise CommandError(f"Corosync is not installed: {here.INSTALL}")
+    if on_corosync and not local_corosync.is_installed():
+        raise CommandError(f"Corosync is not installed: {local_corosync.INSTALL}")
     entrance = JoinFiles(NodeDirectories.from_environment())
     roll_back_interrupted_join(session, entrance)
     refuse_running(session)

@@ -9,31 +9,31 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from cib.configuration import nodes
-from crmd.remote_access.authority_fetch import is_in_use
-from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
+from crmd.remote_access.certificate_fetch import is_in_use
+from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node, report_joined
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import on_device
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
-from heartbeat.corosync import ring_files
+from heartbeat.corosync import config_files
 from heartbeat.messages import Engine
-from host.joining import on_corosync, remote_service, service, shared_authority
-from host.joining.cluster_side import MemberAdmission
+from host.install.errors import InstallError
+from host.install.system_setup import claim
+from host.joining import ca_distribution, node_service, on_corosync, remoted_control
 from host.joining.connection import PORT_DEFAULT, InviterConnection, JoinRefused, NotTrusted, connect
+from host.joining.host_facts import other_software, remote_port_conflicts
 from host.joining.invitation import Kind
-from host.joining.inviting import VALID_MIN, VALID_MIN_MAX, invite, withdraw
+from host.joining.invitation_control import VALID_MIN, VALID_MIN_MAX, invite, withdraw
 from host.joining.join_checks import about_name
-from host.joining.joining_node import JoinFindings, examine, has_joined, join_as_member, roll_back_join
-from host.joining.joining_remote import join_as_remote
-from host.joining.machine import other_software, remote_port_conflicts
+from host.joining.member_admission import MemberAdmission
+from host.joining.member_client import JoinFindings, examine, has_joined, join_as_member, roll_back_join
 from host.joining.messages import Finding, RemoteOffer
 from host.joining.node_files import HA_CF, JoinFiles
-from host.joining.remote_side import check_remote_name, refuse_earlier_versions
+from host.joining.remote_admission import check_remote_name, refuse_earlier_versions
+from host.joining.remote_client import join_as_remote
 from host.joining.token import InvalidToken, JoinToken
-from host.placing.errors import InstallError
-from host.placing.machine import claim
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import BackendError
 
 VALID = "--valid"
@@ -79,10 +79,10 @@ def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
     document, members = session.backend.parsed(), session.backend.client().state().members
     check_remote_name(document, name, guest=kind == "guest")
     config = NodeDirectories.from_environment().config
-    found = shared_authority.share(config, members, in_use=is_in_use(document))
+    found = ca_distribution.share(config, members, in_use=is_in_use(document))
     refuse_findings(session, found, f"{name} was not invited, because some members would be unable to connect to it")
     if found:  # forced despite problems: the certificate authority may be lost
-        shared_authority.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
+        ca_distribution.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
     if any(node.uname == name and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document)):
         session.info(f"{name} already has a certificate, which stays valid until a machine joins with this token")
 
@@ -154,7 +154,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
     """Finish setting up a new node: keep the replaced files, install the command names, and enable start at boot."""
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
     for kept in entrance.commit():
-        is_of_cluster = not (is_remote or kept.startswith(str(ring_files.DIRECTORY)))
+        is_of_cluster = not (is_remote or kept.startswith(str(config_files.DIRECTORY)))
         session.info(
             f"the files {'of the previous cluster' if is_of_cluster else 'that were replaced'} are now in {kept}"
         )
@@ -166,7 +166,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
         session.warning(
             f"{error}: until 'pacekeeper place' succeeds, programs may call the tools of another cluster manager"
         )
-    if not (remote_service.enable(wanted=True) if is_remote else service.enable()):
+    if not (remoted_control.enable(wanted=True) if is_remote else node_service.enable()):
         command = "crm cluster start" if is_remote else "heartbeat start"
         session.warning(f"the cluster could not be enabled at boot: run '{command}' after each boot")
 
@@ -265,7 +265,7 @@ def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
             f"run 'crm cluster leave' first, or remove {directories.config / HA_CF} if that cluster no longer exists"
         )
         raise CommandError(f"{nothing}: it is a member of a cluster, but the token is for a remote node: {way_out}")
-    return [] if remote_service.process(directories) else list(remote_port_conflicts(offer.port))
+    return [] if remoted_control.process(directories) else list(remote_port_conflicts(offer.port))
 
 
 def _join_as_remote(
@@ -273,7 +273,7 @@ def _join_as_remote(
 ) -> None:
     can_prompt(session)
     text = "this machine is already a remote node. Installing the new certificate stops it and moves its resources away"
-    if remote_service.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Continue?"):
+    if remoted_control.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Continue?"):
         raise CommandError(f"{text}. Nothing was changed: confirm at the prompt, or use -y")
     join_as_remote(inviting, offer, entrance, session.info)
 

@@ -6,22 +6,22 @@ from functools import partial
 
 from cib.configuration import voters
 from crmd.client import ClientError
-from crmd.remote_access.machines import is_remote_machine
+from crmd.remote_access.remote_node_certificates import is_remote_machine
 from crmsh.levels import cluster_on_corosync, cluster_remote_nodes
+from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt, with_confirmation_flags
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.waiting import wait_until_idle
 from heartbeat.config.ha_cf_values import BadValue, host
 from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
-from host.corosync import here
+from host.corosync import local_corosync
 from host.corosync.rollout import Rollout
 from host.joining.node_removal import leave_cluster
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.actions.editing import edit
 from manage.actions.nodes import change_attribute, remove_node
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.backend import BackendError, own_name
-from manage.status.activity import running_on
+from manage.status.queries import running_on
 
 
 def change_files(session: ShellSession, change: FileChange) -> None:
@@ -51,7 +51,7 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
     can_prompt(session)
     if not session.confirm(f"Move all resources off {name} and remove it from the cluster permanently?"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
-    on_corosync = here.is_engine()
+    on_corosync = local_corosync.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
     if name in known:
@@ -89,7 +89,7 @@ def address(session: ShellSession, arguments: list[str]) -> None:
         old, new = map(host, arguments)
     except BadValue as error:
         raise CommandError(f"address: '{error.value}': expected {error.expected}") from None
-    if here.is_engine():
+    if local_corosync.is_engine():
         cluster_on_corosync.address(session, old, new)
         return
     change_files(session, MoveAddress(old, new))

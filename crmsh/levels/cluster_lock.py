@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from crmd.client import Client, ClientError
-from crmd.remote_access.machines import is_remote_machine
+from crmd.remote_access.remote_node_certificates import is_remote_machine
 from crmsh.levels.framework import CommandError, ShellSession
 from host.joining.membership_lock import MembershipLock, pause
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 
 @contextmanager

@@ -9,11 +9,11 @@ from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.corosync_conf import BadConf
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.ha_cf_values import BadValue, duration
-from heartbeat.corosync import service, timeouts
-from host.corosync import here, node_list
+from heartbeat.corosync import service_control, timeouts
+from host.corosync import local_corosync, node_list
 from host.corosync.rollout import Rollout
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import BackendError
 
 TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
@@ -28,22 +28,22 @@ def warn_offline_nodes(session: ShellSession, off: Sequence[str]) -> None:
 
 def address(session: ShellSession, old: str, new: str) -> None:
     """Replace a node address in corosync.conf on all members, or only locally if this node is stopped."""
-    root = here.read_root()
-    with here.conf_errors_as_failure():
+    root = local_corosync.read_root()
+    with local_corosync.conf_errors_as_failure():
         holder = node_list.holder_of(root, old)
         if holder is None:
             raise BadConf(f"no node has the address {old}")
         name, link = holder[0].name, holder[1]
-        own = node_list.with_next_version(node_list.with_address(here.read_text(), name, link, new))
+        own = node_list.with_next_version(node_list.with_address(local_corosync.read_text(), name, link, new))
     try:
         client = session.backend.client()
     except BackendError:
-        if service.is_running():
+        if service_control.is_running():
             raise CommandError(
                 "Corosync is running on this node without Pacekeeper: run 'crm cluster stop' first"
             ) from None
         if not session.dry_run:
-            here.write_text(own)
+            local_corosync.write_text(own)
             session.info(
                 f"this node now uses {new} instead of {old}; run the same command on a member to update the other nodes"
             )
@@ -86,7 +86,7 @@ def _print_timeouts(session: ShellSession, rollout: Rollout) -> None:
             f"{timeouts.Timeouts(ring.token_ms, ring.consensus_ms).deadtime_ms}ms"
         )
         session.out(f"{node}: token {ring.token_ms}ms, consensus {ring.consensus_ms}ms: {lost}")
-    with here.conf_errors_as_failure():
+    with local_corosync.conf_errors_as_failure():
         more_ms = timeouts.coefficient_ms(rollout.root)
         if more_ms and len(node_list.listed(rollout.root)) > 2:
             session.info(f"Corosync adds {more_ms}ms to the configured token timeout for each node beyond two")

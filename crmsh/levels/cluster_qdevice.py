@@ -11,11 +11,11 @@ from crmsh.levels.cluster_on_corosync import warn_offline_nodes
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, host, whole_number
-from host.corosync import here, node_list, quorum_device
+from host.corosync import local_corosync, node_list, quorum_device
 from host.corosync.quorum_device import Device
 from host.corosync.rollout import Rollout
-from ipc.distribution import this_family
-from manage.actions.other_nodes import command_error_text, run_on
+from ipc.system.linux_distribution import this_family
+from manage.actions.node_commands import command_error_text, run_on
 
 STAGE = "qdevice"
 _HOST, _PORT, _TIE_BREAKER = "--qnetd-hostname", "--qdevice-port", "--qdevice-tie-breaker"
@@ -83,7 +83,7 @@ def remove(session: ShellSession, *, agreed: bool) -> None:
 
 
 def _whole_cluster(session: ShellSession, *, allow_offline: bool = False) -> Rollout:
-    if not here.is_engine():
+    if not local_corosync.is_engine():
         text = "a quorum device requires the Corosync stack: with the native stack, use 'arbiter' in ha.cf"
         raise CommandError(text, ("  see 'crm help manual quorum'",))
     rollout = Rollout(session.backend.client(), force=session.force)

@@ -10,22 +10,22 @@ from cib.configuration import remote_nodes
 from cib.tree.xml import children, descendants
 from cib.typed.status_view import remote_state
 from crmd.client import ClientError
-from crmd.remote_access.machines import is_remote_machine
+from crmd.remote_access.remote_node_certificates import is_remote_machine
+from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.waiting import wait_until_idle
-from host.joining import remote_service
+from host.joining import remoted_control
 from host.joining.messages import RemoteOffer
 from host.joining.node_removal import deconfigure_remote
-from host.joining.remote_side import remote_names
-from ipc.directories import NodeDirectories
+from host.joining.remote_admission import remote_names
+from ipc.files.node_directories import NodeDirectories
 from manage.actions.editing import edit
 from manage.actions.nodes import delete_node_status, remove_node
-from manage.actions.parameters import find_resource, set_parameter
+from manage.actions.resource_parameters import find_resource, set_parameter
 from manage.backend import BackendError
-from manage.configuration.removing import remove_object
+from manage.configuration.delete_objects import remove_object
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import active_nodes
+from manage.status.queries import active_nodes
 
 CONNECTED_S = 20.0
 _OF_GUESTS = ("remote-node", "remote-addr", "remote-port", "remote-connect-timeout", "remote-allow-migrate")
@@ -55,12 +55,12 @@ def control_service(session: ShellSession, action: str) -> None:
     """Start, stop, restart, enable or disable the remote node daemon on this machine."""
     directories = NodeDirectories.from_environment()
     if action in ("stop", "restart"):
-        remote_service.stop(directories)
+        remoted_control.stop(directories)
         session.out("this remote node is stopped")
     if action in ("start", "restart"):
-        remote_service.start(directories)
+        remoted_control.start(directories)
         session.out("this remote node is running and waiting for the cluster to connect")
-    if action in ("enable", "disable") and not remote_service.enable(action == "enable"):
+    if action in ("enable", "disable") and not remoted_control.enable(action == "enable"):
         raise CommandError(
             "cannot change whether this remote node starts at boot: systemd is not running or has no unit for it"
         )

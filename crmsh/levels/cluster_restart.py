@@ -7,10 +7,10 @@ from collections.abc import Sequence
 
 from crmd.client import ClientError
 from crmsh.levels.framework import CommandError, ShellSession
-from host.corosync import here
+from host.corosync import local_corosync
 from host.restarting.facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
-from manage.actions.other_nodes import is_local_node
+from manage.actions.node_commands import is_local_node
 from manage.backend import BackendError
 
 
@@ -19,7 +19,7 @@ def check(session: ShellSession, nodes: Sequence[str]) -> bool:
 
     Return False if the cluster cannot be reached from here, so that the nodes have to check for themselves.
     """
-    own, on_corosync = os.uname().nodename, here.is_engine()
+    own, on_corosync = os.uname().nodename, local_corosync.is_engine()
     names = [own if is_local_node(name) else name for name in nodes] or [own]
     try:
         facts = gather(session.backend.client())

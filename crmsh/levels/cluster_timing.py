@@ -11,17 +11,17 @@ from crmsh.levels import cluster_on_corosync
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
-from host.corosync import here
+from host.corosync import local_corosync
 from ipc import exit_codes
-from manage.actions.timing import keepalive_for, measure, missing_ms, propose, set_times, times_of, worst_of
-from manage.ground.durations import human_duration
+from manage.actions.heartbeat_timing import keepalive_for, measure, missing_ms, propose, set_times, times_of, worst_of
+from manage.common.durations import human_duration
 
 DEADTIME_MS_LEAST = 50
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
     """Show or start the measurements, set the deadtime (`set`), or stop measuring (`off`)."""
-    if session.backend.live and here.is_engine():
+    if session.backend.live and local_corosync.is_engine():
         cluster_on_corosync.timing(session, arguments)
         return
     try:

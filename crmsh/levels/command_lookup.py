@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from crmsh.levels.framework import Command, Level, level_below
 from manage.language.keywords import KEYWORDS
-from manage.language.words import Word
+from manage.language.word_splitting import Word
 
 EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?")
 """Commands that are available at every level."""

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING
 
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.resource import LEVEL as RESOURCE
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 from manage.configuration.object_order import as_loaded
 from manage.configuration.show import in_document_order, select, text_of, xml_of
 from manage.language.keywords import is_object_word
-from manage.language.words import Word
+from manage.language.word_splitting import Word
 
 if TYPE_CHECKING:
     from crmsh.levels import (
-        agents_by_hand,
+        agent_commands,
         configure_commit,
         configure_import,
         configure_load_save,
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from manage.configuration import as_json
 else:
     as_json = on_demand("manage.configuration.as_json")
-    agents_by_hand = on_demand("crmsh.levels.agents_by_hand")
+    agent_commands = on_demand("crmsh.levels.agent_commands")
     configure_commit = on_demand("crmsh.levels.configure_commit")
     configure_import = on_demand("crmsh.levels.configure_import")
     configure_queries = on_demand("crmsh.levels.configure_queries")
@@ -202,10 +202,10 @@ LEVEL = Level(
         Command("operations", configure_queries.operations, "operations [ID…]",
                 "show effective and recommended timeouts and intervals", arguments=("primitive",), repeat=True,
                 example="operations vip"),
-        Command("validate-all", agents_by_hand.validate_resource, "validate-all RSC",
+        Command("validate-all", agent_commands.validate_resource, "validate-all RSC",
                 "validate a resource's parameters with its agent", aliases=("validate_all",), minimum=1, maximum=1,
                 arguments=("primitive",), example="validate-all vip"),
-        Command("rsctest", agents_by_hand.try_resources, "rsctest RSC… [NODE…]",
+        Command("rsctest", agent_commands.try_resources, "rsctest RSC… [NODE…]",
                 "test whether stopped resources can run on nodes", minimum=1, arguments=("primitive", "primitive"),
                 repeat=True, example="rsctest db n1"),
         Command("graph", configure_queries.graph, "graph dot [FILE [svg|png|…]]",

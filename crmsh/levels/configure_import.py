@@ -10,12 +10,12 @@ from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.dry_run_backend import effects
+from manage.common.compression import read_file
+from manage.common.text_files import piped
 from manage.configuration.show import changed_objects, text_of
-from manage.ground.packing import read_file
-from manage.ground.text_files import piped
-from manage.importing.formats import propose
-from manage.importing.placing import apply_proposal, put_files, unmet_requirements
-from manage.importing.proposal import Proposal, Source, format_preview_notes
+from manage.importers.apply import apply_proposal, put_files, unmet_requirements
+from manage.importers.formats import propose
+from manage.importers.proposal import Proposal, Source, format_preview_notes
 
 
 def import_files(session: ShellSession, arguments: list[str]) -> None:

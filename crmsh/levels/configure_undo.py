@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from cib.disk.archive_listing import ArchivedCib
 from crmsh.levels.framework import CommandError, ShellSession
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from manage.configuration.versions import checkpoints as checkpoints_of
-from manage.configuration.versions import load_version, read_archived_versions
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.integers import is_number
+from manage.configuration.archived_versions import checkpoints as checkpoints_of
+from manage.configuration.archived_versions import load_version, read_archived_versions
 
 CHECKPOINTS_SHOWN = 21
 """The number of versions that `checkpoints` compares."""

@@ -6,9 +6,9 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from crmsh.caller.shadow_copies import shadow_path
+from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework import CommandError, ShellSession
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
     from crmsh.levels import console_service

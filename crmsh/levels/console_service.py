@@ -18,17 +18,17 @@ import msgspec
 
 from crmd.remote_access.users import RemoteUsers, StoredToken, read_users, with_token, without_token
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.remote import copy_to, note_missing_acl, save_users, users_text
-from host.joining.service import run_program
-from host.placing.machine import prepare_console
-from host.placing.system_files import CONSOLE, CONSOLE_OPTIONS
+from crmsh.levels.remote_administration import copy_to, note_missing_acl, save_users, users_text
+from host.install.system_files import CONSOLE, CONSOLE_OPTIONS
+from host.install.system_setup import prepare_console
+from host.joining.node_service import run_program
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.actions.other_nodes import command_error_text, is_local_node, known_nodes, run_on
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.node_commands import command_error_text, is_local_node, known_nodes, run_on
 from manage.certificates import InvalidCertificate, check_custom_certificate
-from manage.ground.errors import did_you_mean
-from manage.ground.whole_files import write_atomically
-from pengine.local_zone import process_zone
+from manage.common.atomic_files import write_atomically
+from manage.common.language_errors import did_you_mean
+from pengine.local_timezone import process_zone
 
 START_S = 60.0
 ANSWER_S = 10.0

@@ -14,21 +14,21 @@ from pathlib import Path
 from crmsh.levels import cluster
 from crmsh.levels.confirmations import require_live_cib
 from crmsh.levels.framework import Command, CommandError, Completion, Level, Run, ShellSession, commands
-from crmsh.shell import programs
+from crmsh.shell import external_programs
 from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_quorumtool
-from crmsh.tools.corosync_terms import query_stack
+from crmsh.tools.corosync_emulation import query_stack
 from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, with_value, without_value
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
-from heartbeat.corosync import ring_files
-from host.corosync import here, node_list
+from heartbeat.corosync import config_files
+from host.corosync import local_corosync, node_list
 from host.corosync.change_risks import Risk, file_risks
 from host.corosync.rollout import Rollout, refuse
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.actions.other_nodes import command_error_text, is_local_node, run_on
-from manage.comparison import differences
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.node_commands import command_error_text, is_local_node, run_on
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
+from manage.text_diff import differences
 
 _SECTIONS = ("totem", "logging", "quorum", "nodelist", "system", "resources", "nozzle", "uidgid")
 _USUAL = (
@@ -53,7 +53,7 @@ def _on_corosync(run: Run, without: Run | None = None) -> Run:
     @wraps(run)
     def checked(session: ShellSession, arguments: list[str]) -> None:
         require_live_cib(session)
-        if (NodeDirectories.from_environment().config / "ha.cf").exists() and not here.is_engine():
+        if (NodeDirectories.from_environment().config / "ha.cf").exists() and not local_corosync.is_engine():
             if without is not None:
                 without(session, arguments)
                 return
@@ -89,12 +89,12 @@ def _reload_native(session: ShellSession, arguments: list[str]) -> None:
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print this node's corosync.conf."""
-    session.out(readable(here.read_text()))
+    session.out(readable(local_corosync.read_text()))
 
 
 def get(session: ShellSession, arguments: list[str]) -> None:
     """Print all values at a dotted path in corosync.conf."""
-    session.out(readable("\n".join(here.read_root().all(arguments[0]))))
+    session.out(readable("\n".join(local_corosync.read_root().all(arguments[0]))))
 
 
 def set_value(session: ShellSession, arguments: list[str]) -> None:
@@ -143,22 +143,22 @@ def del_node(session: ShellSession, arguments: list[str]) -> None:
 
 def edit(session: ShellSession, arguments: list[str]) -> None:
     """Edit a copy of corosync.conf, and install it if Corosync accepts it."""
-    before = here.read_text()
+    before = local_corosync.read_text()
     with tempfile.NamedTemporaryFile(prefix="corosync-", suffix=".conf", delete=False) as copy:
         copy.write(encoded(before))
-    programs.edit_file(copy.name, session.preference("editor"))
+    external_programs.edit_file(copy.name, session.preference("editor"))
     try:
-        if here.read_text() != before:
-            raise CommandError(f"{here.conf_path()} was changed by someone else while you were editing it")
-        _validate_and_write(session, before, ring_files.read_conf(Path(copy.name)))
+        if local_corosync.read_text() != before:
+            raise CommandError(f"{local_corosync.conf_path()} was changed by someone else while you were editing it")
+        _validate_and_write(session, before, config_files.read_conf(Path(copy.name)))
     except Failure as error:
         raise CommandError(error.text, (*error.details, f"  your version is saved in {copy.name}"), error.rc) from None
     os.unlink(copy.name)
 
 
 def _change(session: ShellSession, change: Callable[[str], str]) -> None:
-    before = here.read_text()
-    with here.conf_errors_as_failure():
+    before = local_corosync.read_text()
+    with local_corosync.conf_errors_as_failure():
         after = change(before)
     _validate_and_write(session, before, after)
 
@@ -170,10 +170,10 @@ def _validate_and_write(session: ShellSession, before: str, after: str, told: st
     """
     if after == before:
         return
-    with here.conf_errors_as_failure():
+    with local_corosync.conf_errors_as_failure():
         parse(after)
-    if said := ring_files.validation_errors(encoded(after)):
-        if not session.force and said != ring_files.validation_errors(encoded(before)):
+    if said := config_files.validation_errors(encoded(after)):
+        if not session.force and said != config_files.validation_errors(encoded(before)):
             text = "Corosync would reject the file, so nothing was changed ('crm -F' writes it anyway)"
             raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
         session.warning(f"Corosync will reject this file: {'; '.join(said)}")
@@ -182,8 +182,8 @@ def _validate_and_write(session: ShellSession, before: str, after: str, told: st
     if session.dry_run:
         session.out("\n".join(differences(readable(before), readable(after), ("now", "then"), context=1)))
         return
-    here.write_text(after)
-    if here.is_engine():
+    local_corosync.write_text(after)
+    if local_corosync.is_engine():
         session.info(told)
 
 
@@ -199,7 +199,7 @@ def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
 
 
 def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
-    with here.conf_errors_as_failure():
+    with local_corosync.conf_errors_as_failure():
         root = parse(text)
         return [*file_risks(root), *(cluster.risks(root) if cluster else ())]
 
@@ -207,16 +207,16 @@ def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
 def _running_cluster(session: ShellSession) -> Rollout | None:
     """Return a `Rollout` for the running cluster, or None if Pacekeeper is not running here or has no DC."""
     try:
-        return Rollout(session.backend.client()) if here.is_engine() else None
+        return Rollout(session.backend.client()) if local_corosync.is_engine() else None
     except Failure:
         return None
 
 
 def _refuse_own_file(cluster: Rollout | None) -> None:
     """Check this node's file before it takes effect elsewhere. It may have been edited by hand."""
-    text = here.read_text()
+    text = local_corosync.read_text()
     errors = [
-        Risk("startup", f"Corosync would not start: {line}") for line in ring_files.validation_errors(encoded(text))
+        Risk("startup", f"Corosync would not start: {line}") for line in config_files.validation_errors(encoded(text))
     ]
     refuse(errors or _risks(cluster, text), can_force=True)
 
@@ -226,7 +226,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     kind = arguments[0] if arguments else "ring"
     if kind not in (*_STATUS, "qnetd"):
         raise CommandError(f"status: '{kind}': expected {', '.join(_STATUS)} or qnetd")
-    root = here.read_root()
+    root = local_corosync.read_root()
     if kind in ("qdevice", "qnetd") and not root.below("quorum.device"):
         raise CommandError("there is no quorum device: 'crm cluster init qdevice --qnetd-hostname HOST' sets one up")
     if kind == "qnetd":
@@ -239,7 +239,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
             )
         return
     name, *options = _STATUS[kind]
-    done = here.run_tool(name, options)
+    done = local_corosync.run_tool(name, options)
     session.out(done.stdout)
     if done.returncode and not (kind == "quorum" and done.returncode == _NO_QUORUM):
         raise CommandError(f"{name}: {' '.join(done.stderr.split()) or 'reported a problem'}")
@@ -250,7 +250,7 @@ def reload(session: ShellSession, arguments: list[str]) -> None:
     if not session.force:
         _check_reload(session)
     if not session.dry_run:
-        here.reload()
+        local_corosync.reload()
         session.info("Corosync has reloaded its configuration on all nodes")
 
 
@@ -268,7 +268,7 @@ def _check_reload(session: ShellSession) -> None:
 
 def log(session: ShellSession, arguments: list[str]) -> None:
     """Print the end of Corosync's log file."""
-    name = here.read_root().get("logging.logfile")
+    name = local_corosync.read_root().get("logging.logfile")
     if not name:
         raise CommandError("logging.logfile is not set in corosync.conf: run 'journalctl -u corosync' to see the log")
     try:
@@ -284,32 +284,32 @@ def diff(session: ShellSession, arguments: list[str]) -> None:
     """Compare this node's corosync.conf with the other nodes' copies."""
     options = [word for word in arguments if word == "--checksum"]
     if nodes := _others([word for word in arguments if word not in options], session):
-        cluster.compare_file(session, [str(here.conf_path()), *options, *nodes])
+        cluster.compare_file(session, [str(local_corosync.conf_path()), *options, *nodes])
 
 
 def push(session: ShellSession, arguments: list[str]) -> None:
     """Copy this node's corosync.conf to other nodes."""
-    here.read_root()
+    local_corosync.read_root()
     if not session.force:
         _refuse_own_file(_running_cluster(session))
     if (nodes := _others(arguments, session)) and not session.dry_run:
-        cluster.copy_file(session, [str(here.conf_path()), *nodes])
+        cluster.copy_file(session, [str(local_corosync.conf_path()), *nodes])
 
 
 def pull(session: ShellSession, arguments: list[str]) -> None:
     """Replace this node's corosync.conf with another node's copy."""
-    (ran,) = run_on(arguments, ["cat", str(here.conf_path())], _FILE_S)
+    (ran,) = run_on(arguments, ["cat", str(local_corosync.conf_path())], _FILE_S)
     if ran.code:
         raise CommandError(f"{ran.node}: {command_error_text(ran)}")
-    before = here.read_text() if here.conf_path().exists() else ""
+    before = local_corosync.read_text() if local_corosync.conf_path().exists() else ""
     _validate_and_write(session, before, ran.out, f"copied corosync.conf from {ran.node}")
 
 
 def _others(named: list[str], session: ShellSession) -> list[str]:
-    with here.conf_errors_as_failure():
+    with local_corosync.conf_errors_as_failure():
         nodes = [
             name
-            for name in named or [node.name for node in node_list.listed(here.read_root())]
+            for name in named or [node.name for node in node_list.listed(local_corosync.read_root())]
             if not is_local_node(name)
         ]
     if not nodes:
@@ -320,13 +320,17 @@ def _others(named: list[str], session: ShellSession) -> list[str]:
 def _paths(session: ShellSession, before: list[str], begun: str) -> list[Completion]:
     values: dict[str, str] = dict.fromkeys(_USUAL, "")
     with suppress(Failure):
-        values |= {path: "" if path == "totem.key" else value for path, value in here.read_root().paths()}
+        values |= {path: "" if path == "totem.key" else value for path, value in local_corosync.read_root().paths()}
     return [] if before else [Completion(path, value) for path, value in values.items() if path.startswith(begun)]
 
 
 def _addresses(session: ShellSession, before: list[str], begun: str) -> list[Completion]:
     with suppress(Failure, BadConf):
-        known = [(word, node.name) for node in node_list.listed(here.read_root()) for word in node.addresses.values()]
+        known = [
+            (word, node.name)
+            for node in node_list.listed(local_corosync.read_root())
+            for word in node.addresses.values()
+        ]
         return [] if before else [Completion(word, name) for word, name in known if word.startswith(begun)]
     return []
 

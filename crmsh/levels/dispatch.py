@@ -20,19 +20,19 @@ from crmsh.levels.framework import (
     level_below,
 )
 from crmsh.levels.root import LEVEL as ROOT
-from ipc.on_demand import on_demand
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.ground.failure import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
+from ipc.lazy_import import on_demand
+from manage.common.failure import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
+from manage.common.language_errors import LanguageError, did_you_mean
 from manage.language.keywords import OBJECT_WORDS
-from manage.language.pasted import line_start_hint
-from manage.language.words import UnbalancedQuote, Word, split_words
+from manage.language.paste_errors import line_start_hint
+from manage.language.word_splitting import UnbalancedQuote, Word, split_words
 
 if TYPE_CHECKING:
+    from crmsh.levels import command_progress, internal_errors
     from crmsh.levels import help as help_pages
-    from crmsh.levels import internal_errors, waiting
 else:
     help_pages = on_demand("crmsh.levels.help")
-    waiting = on_demand("crmsh.levels.waiting")
+    command_progress = on_demand("crmsh.levels.command_progress")
     internal_errors = on_demand("crmsh.levels.internal_errors")
 
 _ACTING = ("resource", "node", "maintenance")
@@ -171,7 +171,11 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
             reports = (level.name, command.name) != ("configure", "import")  # which prints its own preview
             run_dry(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
             return
-        with waiting.reporting_outcome(session, acts=level.name in _ACTING) if command.changes else nullcontext():
+        with (
+            command_progress.reporting_outcome(session, acts=level.name in _ACTING)
+            if command.changes
+            else nullcontext()
+        ):
             command.run(session, arguments)
     finally:
         if answers:

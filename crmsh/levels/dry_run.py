@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from crmsh.caller.opening import reject_on_trial_copy
+from crmsh.invocation.cib_selection import reject_on_trial_copy
 from crmsh.levels.framework import Command, CommandError, ShellSession
 from ipc import exit_codes
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 from manage.backend import Backend
 
 if TYPE_CHECKING:

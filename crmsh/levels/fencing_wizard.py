@@ -7,13 +7,13 @@ from getpass import getpass
 from msgspec.structs import replace
 
 from cib.configuration import fenceable_nodes
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import CommandError, ShellSession
 from manage.actions.device_queries import run_locally
-from manage.actions.fencing_choice import SuitableAgent, suggest_agents
-from manage.actions.fencing_devices import (
+from manage.actions.fence_agent_detection import SuitableAgent, suggest_agents
+from manage.actions.fence_device_setup import (
     DeviceArguments,
     InvalidDeviceArgument,
     MissingParameter,
@@ -24,15 +24,15 @@ from manage.actions.fencing_devices import (
     questions,
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
+from manage.common.language_errors import did_you_mean
 from manage.configuration.fencing_check import devices_for, fencing_device_sets
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of
-from manage.ground.errors import did_you_mean
 from manage.language.parse import parse_line
 from manage.language.secret_values import is_secret
 from stonith.device_query import DeviceQuery
 from stonith.events import DevicesChanged
-from stonith.hosts import configured_check
+from stonith.host_mapping import configured_check
 from stonith.messages import DeviceAnswer
 
 

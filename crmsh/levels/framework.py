@@ -12,30 +12,30 @@ from typing import TYPE_CHECKING, TextIO
 from msgspec import Struct, field
 
 from cib.tree.xml import Element
-from crmsh.caller.messages import has_colours, write_message
-from crmsh.caller.opening import live_backend
-from crmsh.caller.preferences import PREFERENCES
-from crmsh.caller.wrapping import fitted
+from crmsh.invocation.cib_selection import live_backend
+from crmsh.invocation.line_wrapping import fitted
+from crmsh.invocation.messages import has_colours, write_message
+from crmsh.invocation.preferences import PREFERENCES
 from ipc import exit_codes
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 from manage.backend import Backend, read_cib
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from manage.language.secret_values import PATTERNS
-from manage.language.words import Word
+from manage.language.word_splitting import Word
 
 if TYPE_CHECKING:
-    from crmsh.shell import programs
+    from crmsh.shell import external_programs
     from crmsh.shell.dry_run_backend import DryRunBackend
     from manage.configuration import working_copy
     from manage.configuration.working_copy import WorkingCopy
-    from manage.history.view import HistoryBrowser
+    from manage.history.browser import HistoryBrowser
     from manage.language import write
     from manage.simulation.status_copy import StatusCopy
-    from manage.status import activity
+    from manage.status import queries
 else:
     write = on_demand("manage.language.write")
-    programs = on_demand("crmsh.shell.programs")
-    activity = on_demand("manage.status.activity")
+    external_programs = on_demand("crmsh.shell.external_programs")
+    queries = on_demand("manage.status.queries")
     working_copy = on_demand("manage.configuration.working_copy")
 
 _LONG_LINES = 10
@@ -213,7 +213,7 @@ class ShellSession(Struct, eq=False):
         text = text if text.endswith("\n") or not text else text + "\n"
         if text.count("\n") >= _LONG_LINES and self.out_stream.isatty():
             self.out_stream.flush()
-            if programs.page(text, self.preference("pager")):
+            if external_programs.page(text, self.preference("pager")):
                 return
         self.out_stream.write(text)
 
@@ -288,7 +288,7 @@ class ShellSession(Struct, eq=False):
         return self._copy
 
     def _is_running(self, resource: str) -> bool:
-        return bool(activity.active_nodes(self.copy.base, resource))
+        return bool(queries.active_nodes(self.copy.base, resource))
 
     @property
     def has_copy(self) -> bool:

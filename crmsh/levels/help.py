@@ -13,7 +13,7 @@ from crmsh.help.search import SearchEntry, result_list, search
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, level_below
 from crmsh.levels.root import LEVEL as ROOT
 from heartbeat.config.reference import DIRECTIVES, IGNORED_SECTION
-from manage.ground.errors import did_you_mean
+from manage.common.language_errors import did_you_mean
 from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES, usage_of
 
 SHELL_HELP = """\

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework import Command, Level, commands
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
-    from crmsh.shell import history_choice, history_configuration, history_incidents, history_log, history_transition
+    from crmsh.shell import history_configuration, history_filters, history_incidents, history_log, history_transition
 else:
-    history_choice = on_demand("crmsh.shell.history_choice")
+    history_filters = on_demand("crmsh.shell.history_filters")
     history_configuration = on_demand("crmsh.shell.history_configuration")
     history_incidents = on_demand("crmsh.shell.history_incidents")
     history_log = on_demand("crmsh.shell.history_log")
@@ -23,23 +23,23 @@ LEVEL = Level(
     name="history",
     summary="examine logs, incidents and past transitions",
     commands=commands(
-        Command("source", history_choice.source, "source [live|FILE|DIRECTORY]",
+        Command("source", history_filters.source, "source [live|FILE|DIRECTORY]",
                 "select this node's history or a report", maximum=1, arguments=("live", "file"),
                 example="source /tmp/outage.tar.bz2"),
-        Command("limit", history_choice.limit, "limit [FROM [TO]]", "set the time range", aliases=("timeframe",),
+        Command("limit", history_filters.limit, "limit [FROM [TO]]", "set the time range", aliases=("timeframe",),
                 maximum=2, arguments=("now|today|yesterday|1h|2h|12h|1d", "now|today"),
                 example="limit 'Mar 1 10:15' 11:30"),
-        Command("refresh", history_choice.refresh, "refresh", "reload the history source", maximum=1,
+        Command("refresh", history_filters.refresh, "refresh", "reload the history source", maximum=1,
                 arguments=("force",), example="refresh"),
-        Command("detail", history_choice.detail, "detail LEVEL", "set how much of the log is shown", minimum=1,
+        Command("detail", history_filters.detail, "detail LEVEL", "set how much of the log is shown", minimum=1,
                 maximum=1, arguments=("0|1",), example="detail 1"),
-        Command("info", history_choice.info, "info", "summarise the history source and the current filters", maximum=0,
+        Command("info", history_filters.info, "info", "summarise the history source and the current filters", maximum=0,
                 example="info"),
-        Command("setnodes", history_choice.setnodes, "setnodes [NODE…]", "restrict the history to some nodes",
+        Command("setnodes", history_filters.setnodes, "setnodes [NODE…]", "restrict the history to some nodes",
                 arguments=("past-node",), repeat=True, example="setnodes n1 n2"),
-        Command("exclude", history_choice.exclude, "exclude [REGEX|clear|show]", "hide log lines that match a pattern",
+        Command("exclude", history_filters.exclude, "exclude [REGEX|clear|show]", "hide log lines that match a pattern",
                 maximum=1, arguments=("clear|show",), example="exclude 'link[.]'"),
-        Command("session", history_choice.saved_session, "session [{save|load|delete} NAME]",
+        Command("session", history_filters.saved_session, "session [{save|load|delete} NAME]",
                 "save or load the history source and filters", maximum=2,
                 arguments=("save|load|delete", "saved-session"), example="session save outage"),
         Command("log", history_log.log, "log [NODE…]", "show the merged logs of the nodes", arguments=("past-node",),

@@ -7,10 +7,10 @@ import traceback
 from pathlib import Path
 
 from crmsh.levels.framework import ShellSession
-from ipc.modes import make_directory
+from ipc.files.permissions import make_directory
 from ipc.version import VERSION
-from manage.ground.failure import Failure
-from manage.ground.whole_files import write_atomically
+from manage.common.atomic_files import write_atomically
+from manage.common.failure import Failure
 
 
 def cache_directory() -> Path:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 
 from crmd.client_errors import ClientError
-from crmd.remote_access.machines import DIRECTORY
+from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import read_ha_cf
-from host.corosync import here
+from host.corosync import local_corosync
 from host.corosync.rollout import Rollout
-from host.joining.authority_rotation import rotate_authority
-from ipc.directories import NodeDirectories
+from host.joining.ca_rotation import rotate_authority
+from ipc.files.node_directories import NodeDirectories
 from manage.actions.key_rotation import rotate_key
 
 
@@ -24,7 +24,7 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
     if session.dry_run:
         session.info("a new key would replace the old keys on all members")
         return
-    if session.backend.live and here.is_engine():
+    if session.backend.live and local_corosync.is_engine():
         # Rotate Corosync's key first, because our new key is distributed through Corosync.
         Rollout(session.backend.client()).rotate_key()
         session.info("Corosync has a new key")

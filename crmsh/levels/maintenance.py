@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from crmsh.levels import resource_roles
-from crmsh.levels.agents_by_hand import run_agent_action
+from crmsh.levels.agent_commands import run_agent_action
 from crmsh.levels.framework import Command, Level, ShellSession, commands
 from manage.actions.editing import set_property
 

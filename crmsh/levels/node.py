@@ -9,10 +9,10 @@ from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
+from manage.actions.cleanup_targets import remove_node_everywhere
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.fencing_now import request_fencing
-from manage.actions.leftovers import remove_node_everywhere
+from manage.actions.fence_node import request_fencing
 from manage.actions.nodes import (
     Lifetime,
     add_node,
@@ -25,7 +25,7 @@ from manage.actions.nodes import (
 )
 from manage.backend import own_name
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import node_is_online
+from manage.status.queries import node_is_online
 
 if TYPE_CHECKING:
     from crmsh.shell import value_completion

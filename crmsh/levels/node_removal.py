@@ -14,29 +14,29 @@ from functools import partial
 
 from cib.configuration import voters
 from crmd.client import ClientError
-from crmd.remote_access.machines import DIRECTORY
+from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels import cluster_on_corosync, cluster_qdevice, cluster_remote_nodes
 from crmsh.levels.cluster_leave import change_files, evacuate_node
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import YES, CommandError, ShellSession
 from heartbeat.addresses import is_loopback
 from heartbeat.config.ha_cf_editing import without_node
-from heartbeat.corosync.ring_files import CONF, KEY
+from heartbeat.corosync.config_files import CONF, KEY
 from heartbeat.file_changes import RemoveNode
-from host.corosync import here
+from host.corosync import local_corosync
 from host.corosync.rollout import Rollout
-from host.health.members_alike import unused_addresses
-from host.joining.machine import addresses_of
+from host.health.node_consistency import unused_addresses
+from host.joining.host_facts import addresses_of
 from host.joining.node_removal import REMOVED
-from host.joining.remote_side import remote_names
+from host.joining.remote_admission import remote_names
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
+from manage.actions.node_commands import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.nodes import delete_node_status, node_element, remove_node
-from manage.actions.other_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
-from manage.status.activity import node_is_online, running_on
+from manage.status.queries import node_is_online, running_on
 
 FORCE = ("-F", "--force")
 _NAMES_FOLLOW = ("-c", "--cluster-node")
@@ -118,7 +118,7 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
 
 def _remove(session: ShellSession, name: str, force: bool) -> None:
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
-    on_corosync = session.backend.live and here.is_engine()
+    on_corosync = session.backend.live and local_corosync.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
     is_member = _is_removable_via_cluster(session, name)
@@ -199,7 +199,7 @@ def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
 
 def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
     """Stop a node and keep it from starting again. Raises CommandError where it may still be running."""
-    on_corosync = here.is_engine()
+    on_corosync = local_corosync.is_engine()
     stopped = run_on(
         [name], ["crm", "cluster", "stop"] if on_corosync else ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True
     )[0]
@@ -212,7 +212,8 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
     aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
     if aside.code:
         session.warning(
-            f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, or it will rejoin the cluster at its next start"
+            f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, "
+            "or it will rejoin the cluster at its next start"
         )
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from crmsh.levels.agents_by_hand import examine_agent, validate_agent
+from crmsh.levels.agent_commands import examine_agent, validate_agent
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from manage.agents.metadata import agent_types, describe, for_device, providers_of, read_metadata, standards
-from manage.ground.errors import did_you_mean
-from manage.language.agents import find_agent
+from manage.common.language_errors import did_you_mean
+from manage.language.agent_names import find_agent
 
 
 def classes(session: ShellSession, arguments: list[str]) -> None:

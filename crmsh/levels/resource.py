@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework import Command, Level, commands
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
     from crmsh.levels import (
+        resource_failures,
         resource_moves,
         resource_parameters,
         resource_roles,
         resource_secrets,
-        resource_showing,
-        resource_trouble,
+        resource_status,
     )
     from crmsh.shell import value_completion
 else:
@@ -22,8 +22,8 @@ else:
     resource_parameters = on_demand("crmsh.levels.resource_parameters")
     resource_roles = on_demand("crmsh.levels.resource_roles")
     resource_secrets = on_demand("crmsh.levels.resource_secrets")
-    resource_showing = on_demand("crmsh.levels.resource_showing")
-    resource_trouble = on_demand("crmsh.levels.resource_trouble")
+    resource_status = on_demand("crmsh.levels.resource_status")
+    resource_failures = on_demand("crmsh.levels.resource_failures")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 SECRET_USAGE = "secret RSC {set PARAM [VALUE]|stash PARAM|unstash PARAM|delete PARAM|show PARAM|check PARAM}"
@@ -34,7 +34,7 @@ LEVEL = Level(
     name="resource",
     summary="start, stop, move and clean up resources",
     commands=commands(
-        Command("status", resource_showing.status, "status [RSC…]", "show the status of resources",
+        Command("status", resource_status.status, "status [RSC…]", "show the status of resources",
                 aliases=("show", "list"), arguments=("resource",), repeat=True, example="status vip"),
         Command("start", resource_roles.start, "start RSC…", "start resources", minimum=1, arguments=("resource",),
                 repeat=True, changes=True, example="start vip"),
@@ -61,20 +61,20 @@ LEVEL = Level(
         Command("clear", resource_moves.clear_resource, "clear RSC [NODE]",
                 "remove the constraints created by move and ban", aliases=("unmove", "unban", "unmigrate"), minimum=1,
                 maximum=2, arguments=("resource", "node"), changes=True, example="clear vip"),
-        Command("cleanup", resource_trouble.cleanup, "cleanup [RSC] [NODE] [force]",
+        Command("cleanup", resource_failures.cleanup, "cleanup [RSC] [NODE] [force]",
                 "clear failures so that the cluster tries again", maximum=3, arguments=("resource", "node", "force"),
                 changes=True, example="cleanup vip"),
-        Command("refresh", resource_trouble.refresh, "refresh [RSC] [NODE] [force]",
+        Command("refresh", resource_failures.refresh, "refresh [RSC] [NODE] [force]",
                 "clear the operation history and probe again", aliases=("reprobe",), maximum=3,
                 arguments=("resource", "node", "force"), changes=True, example="refresh vip n1"),
-        Command("locate", resource_showing.locate, "locate RSC…", "show where resources are running", minimum=1,
+        Command("locate", resource_status.locate, "locate RSC…", "show where resources are running", minimum=1,
                 arguments=("resource",), repeat=True, example="locate vip"),
-        Command("constraints", resource_showing.constraints, "constraints RSC", "show the constraints of a resource",
+        Command("constraints", resource_status.constraints, "constraints RSC", "show the constraints of a resource",
                 minimum=1, maximum=1, arguments=("resource",), example="constraints vip"),
-        Command("operations", resource_showing.operations, "operations [RSC [NODE]]",
+        Command("operations", resource_status.operations, "operations [RSC [NODE]]",
                 "show the recorded operations of resources", maximum=2, arguments=("resource", "node"),
                 example="operations vip n1"),
-        Command("scores", resource_showing.scores, "scores", "show the placement scores of all resources", maximum=0),
+        Command("scores", resource_status.scores, "scores", "show the placement scores of all resources", maximum=0),
         Command("param", resource_parameters.param, "param RSC {set NAME VALUE|delete NAME|show NAME}",
                 "set, delete or show a resource parameter", minimum=3, maximum=4, complete=value_completion.parameter,
                 changes=True, example="param vip set ip 192.0.2.11"),
@@ -88,15 +88,15 @@ LEVEL = Level(
         Command("secret", resource_secrets.secret, SECRET_USAGE, "store a password or other parameter outside the CIB",
                 minimum=3, maximum=4, complete=value_completion.secret, changes=True,
                 example="secret fence-n1 set password"),
-        Command("trace", resource_trouble.trace, "trace RSC [OPERATION [INTERVAL]] [DIRECTORY]",
+        Command("trace", resource_failures.trace, "trace RSC [OPERATION [INTERVAL]] [DIRECTORY]",
                 "enable tracing of a resource's agent", minimum=1, maximum=4, arguments=("resource", _OPERATIONS),
                 changes=True, example="trace vip monitor"),
-        Command("untrace", resource_trouble.untrace, "untrace RSC [OPERATION [INTERVAL]]",
+        Command("untrace", resource_failures.untrace, "untrace RSC [OPERATION [INTERVAL]]",
                 "disable tracing of a resource's agent", minimum=1, maximum=3, arguments=("resource", _OPERATIONS),
                 changes=True, example="untrace vip"),
-        Command("failures", resource_trouble.failures, "failures [RSC]", "show failed operations and fail counts",
+        Command("failures", resource_failures.failures, "failures [RSC]", "show failed operations and fail counts",
                 maximum=1, arguments=("resource",), example="failures vip"),
-        Command("failcount", resource_trouble.failcount, "failcount RSC {show [NODE]|set NODE VALUE|delete NODE}",
+        Command("failcount", resource_failures.failcount, "failcount RSC {show [NODE]|set NODE VALUE|delete NODE}",
                 "show, set or delete a fail count", minimum=2, arguments=("resource", "show|set|delete", "node"),
                 example="failcount vip show n1"),
     ),

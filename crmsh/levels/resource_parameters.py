@@ -8,13 +8,7 @@ from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.immediate_changes import edit_and_report
 from ipc import exit_codes
 from manage.actions.editing import ActionError, read_copy
-from manage.actions.parameters import (
-    Written,
-    delete_parameter,
-    find_resource,
-    get_parameter,
-    set_parameter,
-)
+from manage.actions.resource_parameters import Written, delete_parameter, find_resource, get_parameter, set_parameter
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 

@@ -5,23 +5,23 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from crmsh.levels.command_progress import print_progress
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.immediate_changes import edit_and_report
-from crmsh.levels.waiting import print_progress
-from ipc.on_demand import on_demand
-from manage.actions.parameters import set_meta_of
-from manage.actions.roles import find_unmanaged, set_promotion
+from ipc.lazy_import import on_demand
+from manage.actions.resource_parameters import set_meta_of
+from manage.actions.resource_roles import find_unmanaged, set_promotion
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import active_nodes
+from manage.status.queries import active_nodes
 
 if TYPE_CHECKING:
-    from crmsh.levels import resource_showing
+    from crmsh.levels import resource_status
     from manage.actions import restarting
     from manage.configuration import plan
 else:
     plan = on_demand("manage.configuration.plan")
     restarting = on_demand("manage.actions.restarting")
-    resource_showing = on_demand("crmsh.levels.resource_showing")
+    resource_status = on_demand("crmsh.levels.resource_status")
 
 
 def _may_remove(session: ShellSession, what: str) -> bool:
@@ -66,7 +66,7 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
         force=session.force,
         may_remove=partial(_may_remove, session),
     )
-    resource_showing.locate(session, arguments)
+    resource_status.locate(session, arguments)
     data = session.backend.parsed()
     cib = data.root
     for name in arguments:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework import Command, Level, commands
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
     from crmsh.levels import console, root_commands

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.root import STATUS_OPTIONS
 from crmsh.tools import crm_mon
-from ipc.on_demand import on_demand
-from manage.ground.errors import did_you_mean
+from ipc.lazy_import import on_demand
+from manage.common.language_errors import did_you_mean
 
 if TYPE_CHECKING:
     from crmsh.levels import configure_commit

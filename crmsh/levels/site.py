@@ -8,7 +8,7 @@ from cib.tree.xml import Element
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.immediate_changes import FORCE_WORDS
 from manage.actions.tickets import change_ticket, delete_ticket_state
-from manage.ground.errors import did_you_mean
+from manage.common.language_errors import did_you_mean
 from manage.tickets import SWITCHES, TicketAttributes, tickets
 
 _VERBS = (*SWITCHES, "show", "time", "delete")

@@ -11,16 +11,16 @@ from cib.tree.xml import to_line
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.shell.candidates import REQUIRED, source
+from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
+from manage.common.option_parser import named_values
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
-from manage.ground.options import named_values
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import WizardError, fill, is_wanted, problem_of
+from manage.wizards.autodetect import with_detected_values
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
-from manage.wizards.describing import as_entry, as_value, list_text, page_text
-from manage.wizards.filling import WizardError, fill, is_wanted, problem_of
-from manage.wizards.finding import with_detected_values
-from manage.wizards.placing import apply_wizard
+from manage.wizards.descriptions import as_entry, as_value, list_text, page_text
 
 _LONGEST_DIALOG = 5
 """The maximum number of attempts to answer one prompt."""

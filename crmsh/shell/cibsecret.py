@@ -5,18 +5,18 @@ from __future__ import annotations
 import os
 import sys
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend, reject_on_trial_copy
+from crmsh.invocation.cib_selection import open_backend, reject_on_trial_copy
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
-from ipc.secret_files import MARK
+from ipc.access.secret_files import MARK
 from manage.actions.editing import edit, read_copy
-from manage.actions.other_nodes import known_nodes
-from manage.actions.parameters import delete_parameter, find_resource, get_parameter
+from manage.actions.node_commands import known_nodes
+from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter
 from manage.actions.secrets import Secret, stored_secrets
 from manage.backend import Backend
-from manage.ground.failure import Failure
-from manage.ground.options import Option, UsageError
+from manage.common.failure import Failure
+from manage.common.option_parser import Option, UsageError
 
 TOOL = Tool(
     "cibsecret",

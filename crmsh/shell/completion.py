@@ -9,11 +9,11 @@ from crmsh.help.texts import INDEXES, TOPICS
 from crmsh.help.user_manual import page_names
 from crmsh.levels.command_lookup import EVERYWHERE, find
 from crmsh.levels.framework import Command, Completion, Level, ShellSession
-from crmsh.shell.candidates import REQUIRED, source
+from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from manage.language.keywords import USAGES
-from manage.language.words import Word, split_words
+from manage.language.word_splitting import Word, split_words
 
 
 def complete_line(session: ShellSession, line: str) -> list[Completion]:

@@ -7,31 +7,31 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from crmsh.caller.frame import INTERRUPTED
-from crmsh.caller.opening import open_backend
-from crmsh.caller.preferences import EDIT_PREFIX, canonical_name, checked, directory, distrusted, edit_directory
-from crmsh.caller.preferences import load as load_preferences
-from crmsh.caller.shadow_copies import shadow_path
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.preferences import EDIT_PREFIX, canonical_name, checked, directory, distrusted, edit_directory
+from crmsh.invocation.preferences import load as load_preferences
+from crmsh.invocation.shadow_copies import shadow_path
+from crmsh.invocation.tool_runner import INTERRUPTED
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
-from crmsh.shell.tidy_end import exit_on_signal
-from ipc.digits import is_number
-from ipc.on_demand import on_demand
+from crmsh.shell.signal_exit import exit_on_signal
+from ipc.lazy_import import on_demand
+from ipc.text.integers import is_number
 from ipc.version import VERSION
-from manage.ground.failure import Failure, format_os_error
-from manage.ground.options import REQUIRED, Option, Parsed, UsageError, help_text, parse
-from manage.ground.text_files import piped_text, text_of
-from manage.language.grammar_tables import keep_tables_in
-from manage.language.script import logical_lines
-from manage.language.words import quote
+from manage.common.failure import Failure, format_os_error
+from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, help_text, parse
+from manage.common.text_files import piped_text, text_of
+from manage.language.line_continuation import logical_lines
+from manage.language.parser_table_cache import keep_tables_in
+from manage.language.word_splitting import quote
 
 if TYPE_CHECKING:
-    from crmsh.shell import completion, edited_texts, interactive
+    from crmsh.shell import completion, editor_files, interactive
 else:
     completion = on_demand("crmsh.shell.completion")
     interactive = on_demand("crmsh.shell.interactive")
-    edited_texts = on_demand("crmsh.shell.edited_texts")
+    editor_files = on_demand("crmsh.shell.editor_files")
 
 OPTIONS = (
     Option("file", ("-f", "--file"), "read commands from FILE (- is standard input)", REQUIRED, "FILE"),
@@ -113,7 +113,7 @@ def main(argv: list[str] | None = None) -> int:
 def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
     """Run the start-up file, then the script, command or prompt that the command line selects."""
     if _has_edits():
-        for sentence in edited_texts.recover_interrupted_edits(session.obscured):
+        for sentence in editor_files.recover_interrupted_edits(session.obscured):
             session.info(sentence)
     if not _run_start_file(session) and (given.has("file") or words or not sys.stdin.isatty()):
         return 1

@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 import time
 
-from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.option_parser import REQUIRED, Option, UsageError
 
 _SAME = {"from": "-f", "to": "-t", "nodes": "-n", "log": "-E", "pattern": "-p", "looked-for": "-L", "user": "-u"}
 """The `crm report` equivalents of the options that take a value."""

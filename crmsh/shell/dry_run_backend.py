@@ -14,8 +14,8 @@ from crmd.recorded.cib_view import CibView, HasDocument
 from crmd.serving.read_only import only_reads
 from ipc import exit_codes
 from manage.backend import Backend, BackendError, own_name
-from manage.comparison import configuration_differences
 from manage.configuration.plan import format_step, steps_of
+from manage.text_diff import configuration_differences
 
 CONTEXT = 1
 """The number of context lines in the diff."""

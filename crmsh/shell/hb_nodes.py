@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import sys
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import live_backend
+from crmsh.invocation.cib_selection import live_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
-from manage.actions.other_nodes import known_nodes
-from manage.ground.failure import Failure
+from manage.actions.node_commands import known_nodes
+from manage.common.failure import Failure
 
 ADD = Tool(
     "hb_addnode",

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from crmsh.caller.opening import file_backend
+from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.framework import ShellSession
-from crmsh.shell.history_saved import history_of
-from crmsh.shell.programs import draw
+from crmsh.shell.external_programs import draw
+from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_text
-from manage.comparison import configuration_text, differences, word_differences
-from manage.configuration.dot import dot_of
+from manage.configuration.graphviz_output import dot_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.history.decision import SchedulerReplay, read_input
+from manage.history.scheduler_replay import SchedulerReplay, read_input
 from manage.history.source import LIVE
+from manage.text_diff import configuration_text, differences, word_differences
 
 
 def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:

@@ -14,16 +14,16 @@ import msgspec
 from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.shell.history_saved import history_of
-from manage.actions.other_nodes import known_nodes
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.ground.packing import read_file
+from crmsh.shell.history_sessions import history_of
+from manage.actions.node_commands import known_nodes
+from manage.common.compression import read_file
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
 from manage.history import incidents as account
 from manage.history.source import HistorySource
-from manage.history.times import parse_time, show_time
-from manage.status.served import read_status_with_services
-from pengine.local_zone import process_zone
+from manage.history.time_formats import parse_time, show_time
+from manage.status.service_status import read_status_with_services
+from pengine.local_timezone import process_zone
 
 DEFAULT_PERIOD_S = 30 * 86400
 CAUSES_MAX = 3

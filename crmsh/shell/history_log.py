@@ -9,19 +9,19 @@ from cib.configuration import bundle_parts
 from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.shell.history_saved import history_of
+from crmsh.shell.history_sessions import history_of
 from manage.backend import BackendError
+from manage.common.language_errors import did_you_mean
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
-from manage.history.decision import read_input
-from manage.history.events import about_nodes, about_resources, is_event, is_notable
+from manage.history.browser import HistoryBrowser
 from manage.history.log_entry import LogEntry
-from manage.history.view import HistoryBrowser
+from manage.history.log_filters import about_nodes, about_resources, is_event, is_notable
+from manage.history.scheduler_replay import read_input
 from manage.status.failures import failure_lines
-from manage.status.locating import primitive_names
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status
+from manage.status.resource_location import primitive_names
 
 
 def show_entries(

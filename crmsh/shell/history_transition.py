@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.waiting import wait_until_idle
 from crmsh.shell.history_log import in_detail, show_entries
-from crmsh.shell.history_saved import history_of
-from ipc.digits import is_number
+from crmsh.shell.history_sessions import history_of
+from ipc.text.integers import is_number
 from manage.backend import BackendError
-from manage.ground.failure import Failure
-from manage.history.decision import SchedulerReplay
-from manage.history.events import tags_of
-from manage.history.kept_inputs import SavedInput
+from manage.common.failure import Failure
+from manage.history.browser import AFTER_S, HistoryBrowser
 from manage.history.log_entry import LogEntry
-from manage.history.times import show_time
+from manage.history.log_filters import tags_of
+from manage.history.scheduler_inputs import SavedInput
+from manage.history.scheduler_replay import SchedulerReplay
+from manage.history.time_formats import show_time
 from manage.history.transitions import PastTransition
-from manage.history.view import AFTER_S, HistoryBrowser
-from pengine.local_zone import process_zone
+from pengine.local_timezone import process_zone
 
 PLANS_SHOWN = 8
 """The number of actions shown in a transition's one-line summary."""

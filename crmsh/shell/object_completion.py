@@ -12,14 +12,14 @@ from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
 from cib.catalogue.setting import Setting
 from crmsh.levels.framework import Completion, ShellSession
-from crmsh.shell.candidates import REQUIRED, source
+from crmsh.shell.completion_sources import REQUIRED, source
 from manage.agents.metadata import AgentMetadata, read_metadata
 from manage.configuration.sections import CONTAINERS
-from manage.language.agents import find_agent
+from manage.language.agent_names import find_agent
 from manage.language.constraint_items import ACTIONS, ROLES
 from manage.language.parse import expectation
 from manage.language.terminals import literals
-from manage.language.words import Word
+from manage.language.word_splitting import Word
 
 AskAgent = Callable[[str, str, str], AgentMetadata | None]
 

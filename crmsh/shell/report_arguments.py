@@ -10,11 +10,11 @@ import msgspec
 from msgspec import Struct
 
 from cib.values.scalars import ValueFormatError
-from ipc.decoding import from_json
-from manage.ground.options import REQUIRED, Option, UsageError, help_text, parse
-from manage.history.times import parse_time
+from ipc.transport.safe_decoding import from_json
+from manage.common.option_parser import REQUIRED, Option, UsageError, help_text, parse
+from manage.history.time_formats import parse_time
 from manage.report.request import ReportRequest
-from pengine.local_zone import process_zone
+from pengine.local_timezone import process_zone
 
 DEFAULT_FRAME_S = 12 * 3600
 OPTIONS = (

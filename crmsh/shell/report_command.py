@@ -16,23 +16,23 @@ from typing import BinaryIO, Literal
 from cib.configuration import remote_nodes
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
-from crmsh.tools.report_node_part import NodeCollector
+from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
-from manage.actions.other_nodes import known_nodes
+from manage.actions.node_commands import known_nodes
 from manage.backend import Backend, BackendError
-from manage.ground.failure import Failure
-from manage.ground.options import UsageError
-from manage.ground.working_directory import WorkingDirectory, remove_abandoned
+from manage.common.failure import Failure
+from manage.common.option_parser import UsageError
+from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
 from manage.history.log_files import entries_between, merged
 from manage.history.source import open_source
-from manage.history.times import show_time
-from manage.report.findings import LogAnalysis
-from manage.report.for_crmsh import DESCRIPTION, adapt
-from manage.report.other_nodes import PROBLEMS, fetch, report_progress
+from manage.history.time_formats import show_time
+from manage.report.crmsh_format import DESCRIPTION, adapt
+from manage.report.log_analysis import LogAnalysis
+from manage.report.remote_collection import PROBLEMS, fetch, report_progress
 from manage.report.request import ReportRequest
-from pengine.local_zone import process_zone
+from pengine.local_timezone import process_zone
 
 ANALYSIS = "analysis.txt"
 ProgressCallback = Callable[[str], None]

@@ -7,11 +7,11 @@ from collections.abc import Callable
 from cib.configuration import fenceable_nodes
 from cib.tree.xml import Element, children, descendants
 from crmsh.levels.framework import Completion, ShellSession
-from crmsh.shell.candidates import source
+from crmsh.shell.completion_sources import source
 from crmsh.shell.object_completion import KnownOption, known_options
+from host.joining.host_facts import interfaces
 from host.joining.links import networks
-from host.joining.machine import interfaces
-from manage.actions.fencing_choice import suggest_agents
+from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import agent_types, read_metadata
 from manage.configuration.sections import RESOURCES
 

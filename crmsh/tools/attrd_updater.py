@@ -8,13 +8,13 @@ import sys
 from cib.tree.xml import descendants
 from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import acting_user, is_live, open_backend
+from crmsh.invocation.cib_selection import acting_user, is_live, open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.attribute_request import ignore_positional_arguments
-from crmsh.tools.live_elements import elements_at, literal, named_node
+from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from manage.actions.nodes import Lifetime
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "attrd_updater",

@@ -6,10 +6,10 @@ import os
 import sys
 from collections.abc import Callable
 
-from crmsh.caller.frame import ToolCall
+from crmsh.invocation.tool_runner import ToolCall
 from manage.actions.editing import read_copy
 from manage.backend import Backend
-from manage.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 
 OPTIONS = (
     Option("name", ("-n", "--name", "--attr-name"), "name of the attribute", REQUIRED, "NAME"),

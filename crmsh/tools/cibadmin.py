@@ -6,8 +6,8 @@ import sys
 
 from msgspec.structs import replace
 
-from cib.access.lists import EXEMPT, Subject
-from cib.catalogue.objects import section_of
+from cib.access.acls import EXEMPT, Subject
+from cib.catalogue.object_kinds import section_of
 from cib.document import Document
 from cib.editing.transaction import read_transaction
 from cib.errors import CibError
@@ -15,20 +15,20 @@ from cib.requests import OperationName, Request
 from cib.tree.digest import on_disk_digest
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import MalformedXml, add_element, children, descendants, new_element, parse_xml, tag_of, to_text
-from cib.typed.initial import empty_document
+from cib.typed.empty_cib import empty_document
 from cib.values.section_names import CONFIGURATION_SECTIONS, SECTIONS
-from crmsh.caller.frame import Tool, ToolCall, run, standard_input
-from crmsh.caller.opening import open_backend
-from crmsh.tools import membership_words
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
+from crmsh.tools import legacy_node_state
 from ipc import exit_codes
-from ipc.accounts import groups_of
-from manage.access_view import FORMS, show_access
+from ipc.access.user_groups import groups_of
+from manage.acl_view import FORMS, show_access
 from manage.backend import Backend, query_node
-from manage.ground.durations import seconds
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import BackendError, Failure
-from manage.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
-from manage.ground.packing import read_file
+from manage.common.compression import read_file
+from manage.common.durations import seconds
+from manage.common.failure import BackendError, Failure
+from manage.common.language_errors import did_you_mean
+from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
 TOOL = Tool(
@@ -184,7 +184,7 @@ def _access(command: str, given: Parsed, backend: Backend) -> str:
 
 def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> str:
     backend, request = _backend(timeout_s, user), _request(command, given)
-    if command == "query" and backend.live and membership_words.needs_conversion(request):
+    if command == "query" and backend.live and legacy_node_state.needs_conversion(request):
         return _format_result(_searched(backend, request), given, live=True)
     results = backend.apply([request], force=given.has("force"))
     if command == "upgrade" and results:
@@ -196,7 +196,7 @@ def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> s
 
 def _searched(backend: Backend, request: Request) -> bytes:
     try:
-        return membership_words.search(backend.read(), request)
+        return legacy_node_state.search(backend.read(), request)
     except CibError as error:
         raise BackendError(error.rc, error.text, error.details) from None
 
@@ -278,7 +278,7 @@ def _format_result(found: bytes, given: Parsed, *, live: bool) -> str:
     if given.has("node-path"):
         return "".join(f"{path.get('id')}\n" for path in descendants(answer) if path.tag == "xpath-query-path")
     if live:
-        membership_words.convert_timestamps(answer)
+        legacy_node_state.convert_timestamps(answer)
     return to_text(answer)
 
 

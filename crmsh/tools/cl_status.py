@@ -10,24 +10,24 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.messaging import ask_heartbeat
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.heartbeat_status import ask_heartbeat
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
 from heartbeat.messages import Status
-from host.corosync.here import read_root
+from host.corosync.local_corosync import read_root
 from host.corosync.node_list import listed
-from ipc.directories import NodeDirectories
-from ipc.on_demand import on_demand
-from ipc.problems import lines_of
+from ipc.files.node_directories import NodeDirectories
+from ipc.lazy_import import on_demand
+from ipc.text.config_problems import lines_of
 from ipc.version import VERSION
-from manage.ground.failure import Failure
-from manage.ground.options import Option
+from manage.common.failure import Failure
+from manage.common.option_parser import Option
 
 if TYPE_CHECKING:
-    from crmsh.tools import hb_moves
+    from crmsh.tools import hb_standby_takeover
 else:
-    hb_moves = on_demand("crmsh.tools.hb_moves")
+    hb_standby_takeover = on_demand("crmsh.tools.hb_standby_takeover")
 
 OK, NO, WRONG, UNKNOWN = 0, 1, 11, 13
 """Exit codes: success; no, dead or offline; invalid name or sub-command; unknown link."""
@@ -147,7 +147,7 @@ def _is_running(call: ToolCall) -> int:
 
 
 def _resources(call: ToolCall) -> int:
-    share = hb_moves.share_held()  # loaded on demand, because it imports the CIB code
+    share = hb_standby_takeover.share_held()  # loaded on demand, because it imports the CIB code
     call.print_text(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
     return OK
 

@@ -9,8 +9,8 @@ import msgspec
 from crmd.client import Client, ClientError
 from host.restarting.facts import gather, member_trials
 from host.restarting.risks import restart_risks
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure
 
 
 def main(subject: str) -> int:

@@ -5,15 +5,15 @@ from __future__ import annotations
 import sys
 
 from crmd.client import Client
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import acting_user
-from crmsh.tools.corosync_terms import StackSnapshot, query_stack
-from crmsh.tools.real_corosync import exec_real_tool
-from heartbeat.config.comparison import describe_reload
+from crmsh.invocation.cib_selection import acting_user
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.corosync_emulation import StackSnapshot, query_stack
+from crmsh.tools.corosync_passthrough import exec_real_tool
+from heartbeat.config.reload_diff import describe_reload
 from host.health.links import Ring
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "corosync-cfgtool",

@@ -8,14 +8,14 @@ from collections.abc import Callable
 from itertools import pairwise
 from typing import NamedTuple
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import POLL_S, StackSnapshot, changes, query_stack
-from crmsh.tools.real_corosync import exec_real_tool
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.corosync_emulation import POLL_S, StackSnapshot, changes, query_stack
+from crmsh.tools.corosync_passthrough import exec_real_tool
 from host.health.links import votes_needed
 from ipc import exit_codes
-from ipc.digits import is_number
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from ipc.text.integers import is_number
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, UsageError
 
 _ONLY_READ = "the keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]

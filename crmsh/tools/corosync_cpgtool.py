@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sys
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import query_stack
-from crmsh.tools.real_corosync import exec_real_tool
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.corosync_emulation import query_stack
+from crmsh.tools.corosync_passthrough import exec_real_tool
 from ipc import exit_codes
-from manage.ground.options import REQUIRED, Option
+from manage.common.option_parser import REQUIRED, Option
 
 TOOL = Tool(
     "corosync-cpgtool",

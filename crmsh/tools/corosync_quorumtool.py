@@ -6,16 +6,16 @@ import sys
 import time
 from ipaddress import ip_address
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import StackSnapshot, changes, query_stack
-from crmsh.tools.real_corosync import exec_real_tool
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.corosync_emulation import StackSnapshot, changes, query_stack
+from crmsh.tools.corosync_passthrough import exec_real_tool
 from heartbeat.messages import Status
 from host.health.links import votes_needed
 from ipc import exit_codes
-from ipc.digits import is_number
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option
-from manage.status.blocks import format_timestamp
+from ipc.text.integers import is_number
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option
+from manage.status.text_blocks import format_timestamp
 
 TOOL = Tool(
     "corosync-quorumtool",

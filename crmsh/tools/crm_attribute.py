@@ -13,9 +13,9 @@ from cib.requests import Request
 from cib.tree.xml import Element, add_element, children, descendants, new_element, parse_xml, select_elements, to_line
 from cib.values.scalars import interval_ms_or
 from cib.values.xpath_literal import literal
-from crmsh.caller.frame import Tool, ToolCall
-from crmsh.caller.frame import run as run_tool
-from crmsh.caller.opening import open_backend
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall
+from crmsh.invocation.tool_runner import run as run_tool
 from crmsh.tools.attribute_request import (
     MISSING,
     OPTIONS,
@@ -28,21 +28,21 @@ from crmsh.tools.attribute_request import (
     ignore_positional_arguments,
     print_value,
 )
-from crmsh.tools.live_elements import named_node
 from crmsh.tools.resource_cleanup import check_known, cleaned_up
+from crmsh.tools.xpath_queries import named_node
 from ipc import exit_codes
 from ipc.bundle_mounts import REPLICATION
+from manage.actions.cleanup_targets import known_node
 from manage.actions.editing import edit, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of
-from manage.actions.leftovers import known_node
 from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, node_element, set_attribute
 from manage.backend import Backend, BackendError, own_name
-from manage.configuration.cluster_options import options_text, options_xml
+from manage.common.failure import Failure
+from manage.common.option_parser import UsageError
+from manage.configuration.option_listing import options_text, options_xml
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.ground.options import UsageError
-from manage.language.kinds.cluster import DEFAULT_SET_IDS
+from manage.language.object_types.cluster import DEFAULT_SET_IDS
 
 _SET_TAGS = {"crm_config": "cluster_property_set", "rsc_defaults": "meta_attributes", "op_defaults": "meta_attributes"}
 _KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defaults": "op_defaults"}

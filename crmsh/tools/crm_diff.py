@@ -6,17 +6,17 @@ import sys
 
 from cib.document import Document
 from cib.errors import CibError, OldDataError
-from cib.patches.as_crm_diff import PacemakerComparison
-from cib.patches.input import apply_input
+from cib.patches.pacemaker_diff import PacemakerComparison
 from cib.patches.patch import Patch
+from cib.patches.user_supplied import apply_input
 from cib.tree.xml import parse_xml, path_step, to_text
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
-from crmsh.caller.frame import Tool, ToolCall, run, standard_input
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given, unreadable
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
-from manage.ground.packing import unpacked
+from manage.common.compression import unpacked
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, UsageError
 
 _X, _O, _A = "Original XML", "Operation", "Additional options"
 TOOL = Tool(

@@ -6,10 +6,10 @@ import os
 import sys
 from errno import errorcode
 
-from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.ground.options import Option, UsageError
-from manage.ground.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
+from manage.common.option_parser import Option, UsageError
+from manage.common.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
 
 TOOL = Tool(
     "crm_error",

@@ -10,31 +10,31 @@ from io import StringIO
 from typing import TYPE_CHECKING, TextIO
 
 from cib.document import Document
-from crmsh.caller.frame import INTERRUPTED, Tool, ToolCall, need_own_process
-from crmsh.caller.frame import run as run_tool
-from crmsh.caller.opening import file_backend, open_backend
+from crmsh.invocation.cib_selection import file_backend, open_backend
+from crmsh.invocation.tool_runner import INTERRUPTED, Tool, ToolCall, need_own_process
+from crmsh.invocation.tool_runner import run as run_tool
 from ipc import exit_codes
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 from manage.backend import Backend
-from manage.ground.envelope import XmlTag
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.ground.options import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError
-from manage.status.live_parts import ControllerStatus, query_controller_status
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
+from manage.common.option_parser import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError
+from manage.common.xml_result import XmlTag
+from manage.status.controller_status import ControllerStatus, query_controller_status
 from manage.status.model import ClusterStatus
 from manage.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
 from manage.status.reader import read_status
 from manage.status.text import render_text
 
 if TYPE_CHECKING:
-    from crmsh.tools import background_view, live_view
-    from manage.status import other_output, served, xml_output
+    from crmsh.tools import crm_mon_daemon, crm_mon_live
+    from manage.status import json_html_output, service_status, xml_output
 else:
-    other_output = on_demand("manage.status.other_output")
-    served = on_demand("manage.status.served")
+    json_html_output = on_demand("manage.status.json_html_output")
+    service_status = on_demand("manage.status.service_status")
     xml_output = on_demand("manage.status.xml_output")
-    background_view = on_demand("crmsh.tools.background_view")
-    live_view = on_demand("crmsh.tools.live_view")
+    crm_mon_daemon = on_demand("crmsh.tools.crm_mon_daemon")
+    crm_mon_live = on_demand("crmsh.tools.crm_mon_live")
 
 _D, _S = "Display", "Sections"
 TOOL = Tool(
@@ -135,7 +135,7 @@ def add_resources(root: XmlTag, backend: Backend, node: str = "") -> None:
 def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     given = call.given
     if given.has("daemonize"):
-        return background_view.daemonize(given, TOOL.options, main)
+        return crm_mon_daemon.daemonize(given, TOOL.options, main)
     if given.has("as-xml"):
         call.form = "xml"
     elif given.has("as-html") or given.has("html-cgi"):
@@ -150,7 +150,7 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     # Only text output is refreshed continuously. Structured formats are printed once.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
-        return live_view.watch(
+        return crm_mon_live.watch(
             backend, lambda data, parts: _rendered(call, data, show_options, parts, colours), sys.stdout
         )
     text = _rendered(call, backend.parsed(), show_options, query_controller_status(backend), colours)
@@ -236,7 +236,7 @@ def _rendered(
     """Render the status in the requested format. For standard XML, fill in `call.root` and return ""."""
     given = call.given
     with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
-    status = served.read_status_with_services(data) if with_services else read_status(data)
+    status = service_status.read_status_with_services(data) if with_services else read_status(data)
     if live is None:
         # For a file, omit the advice so that the output matches Pacemaker's.
         status.advice = []
@@ -255,14 +255,14 @@ def _rendered(
         case "xml":
             return _xml(call, status, options)
         case "json":
-            return other_output.render_json(status, options)
+            return json_html_output.render_json(status, options)
         case "html":
-            page = other_output.HtmlOptions(
+            page = json_html_output.HtmlOptions(
                 given.get("html-title", "Cluster Status"), given.get("html-stylesheet"),
                 given.get("html-charset", "utf-8"),
             )  # fmt: skip
             header = "Content-Type: text/html\n\n" if given.has("html-cgi") else ""
-            return header + other_output.render_html(status, options, page)
+            return header + json_html_output.render_html(status, options, page)
         case "none":
             return ""
         case _:

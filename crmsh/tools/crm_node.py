@@ -6,12 +6,12 @@ import os
 import sys
 
 from crmd.client import Client
-from crmsh.caller.frame import Tool, ToolCall, run, unexpected_arguments
-from crmsh.caller.opening import acting_user, open_backend
-from crmsh.tools.live_elements import elements_at
-from manage.actions.leftovers import remove_node_everywhere
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from crmsh.invocation.cib_selection import acting_user, open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
+from crmsh.tools.xpath_queries import elements_at
+from manage.actions.cleanup_targets import remove_node_everywhere
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "crm_node",

@@ -13,16 +13,16 @@ from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse, serialise_pretty
-from cib.typed.initial import empty_document
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import file_backend, open_backend
-from crmsh.caller.shadow_copies import make_shadow_directory, shadow_path
+from cib.typed.empty_cib import empty_document
+from crmsh.invocation.cib_selection import file_backend, open_backend
+from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_path
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from ipc.whole_files import read_whole
+from ipc.files.atomic_write import read_whole
 from manage.backend import Backend, BackendError
-from manage.ground.envelope import finish
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.xml_result import finish
 from manage.patch_text import patch_lines
 
 _Q, _C, _A = "Queries", "Commands", "Additional options"

@@ -6,41 +6,41 @@ import sys
 import time
 from collections.abc import Callable
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_classes import is_of_pacekeeper
 from cib.errors import CibError
 from cib.tree.xml import Element, serialise_pretty
 from cib.values.dates import parse_instant
 from cib.values.scalars import ValueFormatError, leading_integer
-from crmsh.caller.frame import ToolCall, run
-from crmsh.caller.opening import file_backend, open_backend
+from crmsh.invocation.cib_selection import file_backend, open_backend
+from crmsh.invocation.tool_runner import ToolCall, run
 from crmsh.tools.simulation_arguments import LIVE, STANDARD_INPUT, TOOL, Arguments
 from ipc import exit_codes
-from ipc.modes import private
+from ipc.files.permissions import private
 from manage.backend import FileBackend
-from manage.ground.failure import Failure
-from manage.ground.packing import packed, read_file
-from manage.simulation.details import Details
-from manage.simulation.document import read_document
-from manage.simulation.explanation import explain
-from manage.simulation.injection import inject
+from manage.common.compression import packed, read_file
+from manage.common.failure import Failure
+from manage.simulation.event_injection import inject
+from manage.simulation.input_cib import read_document
+from manage.simulation.placement_explanation import explain
 from manage.simulation.profile import profile
-from manage.simulation.status_document import write_changes
-from manage.simulation.summary import summarize
-from manage.simulation.text import TextWriter
+from manage.simulation.status_details import Details
+from manage.simulation.status_updates import write_changes
+from manage.simulation.text_output import TextWriter
+from manage.simulation.transition_summary import summarize
 from manage.simulation.xml_output import XmlWriter
 from manage.status.reader import simulation_status
-from pengine.collector import paused_gc
-from pengine.document.state import ClusterState
+from pengine.document.cluster_state import ClusterState
+from pengine.gc_pause import paused_gc
 from pengine.graph import Graph
-from pengine.local_zone import process_zone
-from pengine.run.working import Cluster
+from pengine.local_timezone import process_zone
 from pengine.scheduler import decide
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.transition.graph_dot import graph_to_dot
 from pengine.transition.graph_xml import graph_to_xml
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 
 # Input and output: files, standard streams and the CIB selected by the environment.
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 import sys
 
 from cib.tree.xml import Element, MalformedXml, children, descendants, new_element, parse_xml, to_text
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from manage.actions.tickets import change_ticket, delete_ticket_state
 from manage.backend import Backend
-from manage.ground.envelope import XmlTag
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, Parsed, UsageError
-from manage.ground.packing import read_file
-from manage.status.blocks import format_timestamp
+from manage.common.compression import read_file
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
+from manage.common.xml_result import XmlTag
+from manage.status.text_blocks import format_timestamp
 from manage.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
 
 _Q, _C, _A, _O = "Queries", "Commands", "Advanced options", "Additional options"

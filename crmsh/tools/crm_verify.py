@@ -6,19 +6,19 @@ import sys
 
 from cib.document import Document
 from cib.values.reports import Report
-from crmsh.caller.frame import Tool, ToolCall, run, standard_input
-from crmsh.caller.opening import open_backend
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from ipc import exit_codes
 from manage.backend import Backend
-from manage.configuration.classic_reports import classic_lines
+from manage.common.atomic_files import write_atomically
+from manage.common.compression import read_file
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option
+from manage.configuration.crm_verify_checks import FAILING_WARNINGS, further_reports
+from manage.configuration.pacemaker_verify_messages import classic_lines
 from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.verify import verify_cib
-from manage.configuration.verify_file import FAILING_WARNINGS, further_reports
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option
-from manage.ground.packing import read_file
-from manage.ground.whole_files import write_atomically
 
 TOOL = Tool(
     "crm_verify",

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import sys
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.ground.durations import seconds
-from manage.ground.failure import Failure
-from manage.ground.options import OPTIONAL, REQUIRED, Option, UsageError
+from manage.common.durations import seconds
+from manage.common.failure import Failure
+from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError
 from manage.status.reader import read_status
 
 TOOL = Tool(

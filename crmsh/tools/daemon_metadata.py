@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
 from cib.catalogue.setting import Setting
-from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.version import VERSION
-from manage.ground.envelope import XmlTag
-from manage.ground.options import VERSION_LINE, UsageError
+from manage.common.option_parser import VERSION_LINE, UsageError
+from manage.common.xml_result import XmlTag
 
 _KINDS = {"boolean": "boolean", "select": "select", "integer": "integer", "percentage": "percentage"}
 """The parameter types that crmsh and pcs understand. All other types are reported as strings."""

@@ -15,17 +15,17 @@ import syslog
 import time
 from typing import Literal
 
-from cib.catalogue.in_force import EffectiveOptions
+from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import FenceRecords
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend
-from crmsh.tools.messaging import ask_heartbeat
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.heartbeat_status import ask_heartbeat
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.status.reader import read_status
 
 TOOL = Tool(

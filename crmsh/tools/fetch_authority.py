@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import sys
 
-from host.joining.shared_authority import fetch
+from host.joining.ca_distribution import fetch
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import LiveBackend
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 
 def main() -> int:

@@ -11,7 +11,7 @@ import msgspec
 
 from host.health.publishing import run_in_background
 from manage.backend import LiveBackend
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 SECONDS_MAX = 200
 """The process's own time limit, in case the controller, which has a shorter timeout, has died."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from cib.errors import CibError
 from cib.tree.xml import Element, parse
-from crmsh.caller.frame import ToolCall
+from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 
 def parse_given(call: ToolCall, data: bytes, source: str, refusal: str) -> Element:

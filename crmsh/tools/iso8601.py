@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from datetime import UTC, tzinfo
 
-from cib.values.date_forms import (
+from cib.values.date_formats import (
     CALENDAR,
     EPOCH,
     ORDINAL,
@@ -20,11 +20,11 @@ from cib.values.date_forms import (
 )
 from cib.values.dates import add_duration, parse_moment
 from cib.values.scalars import ValueFormatError
-from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option
-from pengine.local_zone import process_zone
+from manage.common.failure import Failure
+from manage.common.option_parser import REQUIRED, Option
+from pengine.local_timezone import process_zone
 
 _C, _M = "Commands", "Output modifiers"
 TOOL = Tool(

@@ -13,8 +13,8 @@ from typing import cast
 from host.joining.invitation import Kind
 from host.joining.listener import serve_invitation
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure, format_os_error
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure, format_os_error
 
 
 def main(arguments: list[str]) -> int:
@@ -27,7 +27,8 @@ def main(arguments: list[str]) -> int:
         return error.rc
     except OSError as error:
         sys.stderr.write(
-            f"{format_os_error(error)}{': root privileges are required' if isinstance(error, PermissionError) else ''}\n"
+            f"{format_os_error(error)}"
+            f"{': root privileges are required' if isinstance(error, PermissionError) else ''}\n"
         )
         return exit_codes.ERROR
     return 0

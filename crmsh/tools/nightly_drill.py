@@ -11,11 +11,11 @@ from pathlib import Path
 import msgspec
 
 from crmd.incidents.last_drill import decode_drill_result
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import LiveBackend, own_name
+from manage.common.failure import Failure
 from manage.drill.evidence import gather
-from manage.drill.worsening import NightlyDrill, archived_versions
-from manage.ground.failure import Failure
+from manage.drill.regressions import NightlyDrill, archived_versions
 
 SECONDS_MAX = 1900
 """The process's own time limit, in case the controller, which has a shorter timeout, has died."""

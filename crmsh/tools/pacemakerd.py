@@ -5,11 +5,11 @@ from __future__ import annotations
 import sys
 
 from cib.values.parameter_digests import FEATURE_SET
-from crmsh.caller.frame import Tool, ToolCall, need_own_process, run
-from crmsh.caller.opening import open_backend
-from host.joining import service
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, need_own_process, run
+from host.joining import node_service
 from ipc import exit_codes
-from manage.ground.options import FEATURES, REQUIRED, VERSION_LINE, Option, UsageError
+from manage.common.option_parser import FEATURES, REQUIRED, VERSION_LINE, Option, UsageError
 
 TOOL = Tool(
     "pacemakerd",
@@ -40,7 +40,7 @@ def _answer(call: ToolCall) -> int:
     elif call.given.has("shutdown"):
         need_own_process()  # the pre-forked workers stop with the node
         open_backend().client()  # fail if the cluster is not running or a CIB file is selected
-        service.stop()
+        node_service.stop()
     else:
         raise UsageError("this command does not start the cluster: run 'heartbeat start'")
     return exit_codes.OK

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from host.log_rotation import reopen_logs
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 TOOL = Tool(
     "pacekeeper reopen-logs",

@@ -6,7 +6,7 @@ import sys
 
 import msgspec
 
-from ipc.decoding import from_json
+from ipc.transport.safe_decoding import from_json
 from manage.replication.redis import RedisQuery, query_redis
 
 

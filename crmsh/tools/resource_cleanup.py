@@ -7,12 +7,12 @@ import os
 from cib.tree.xml import Element, descendants
 from cib.values.scalars import interval_ms_or
 from crmd.messages import Done
-from crmsh.caller.frame import ToolCall
+from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
+from manage.actions.cleanup_targets import clean_up, known_node, resources_in_status
 from manage.actions.editing import ActionError, read_copy
-from manage.actions.leftovers import clean_up, known_node, resources_in_status
-from manage.actions.parameters import find_resource_for_tool
+from manage.actions.resource_parameters import find_resource_for_tool
 from manage.backend import Backend
 from manage.configuration.working_copy import WorkingCopy
 

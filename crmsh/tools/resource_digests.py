@@ -6,14 +6,14 @@ import sys
 from collections.abc import Collection
 
 from cib.values.parameter_digests import DEFAULT_SECRETS, digest_parameters, filter_parameters
-from crmsh.caller.frame import ToolCall
+from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
-from ipc.digits import is_number
-from manage.agents.by_hand import operation_of, primitive_of
+from ipc.text.integers import is_number
+from manage.agents.manual_operations import operation_of, primitive_of
 from manage.backend import Backend
-from manage.ground.failure import Failure
-from manage.ground.options import named_values
-from pengine.run.nodes import find_node
+from manage.common.failure import Failure
+from manage.common.option_parser import named_values
+from pengine.working_set.nodes import find_node
 
 _WORDS = {"all": "all parameters", "nonprivate": "non-private parameters", "nonreloadable": "non-reloadable parameters"}
 

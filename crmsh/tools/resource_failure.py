@@ -12,15 +12,15 @@ from cib.status import HistoryResource, OperationRecord, record_operation, set_t
 from cib.tree.xml import parse_xml, remove_element, to_line
 from cib.typed.status_view import recorded_agent, resource_history, transient_attributes
 from cib.values.attribute_names import fail_count_name, last_failure_name
-from crmsh.caller.frame import ToolCall
+from crmsh.invocation.tool_runner import ToolCall
 from crmsh.tools.resource_cleanup import check_known
 from ipc import exit_codes
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 from manage.backend import Backend
+from manage.common.failure import Failure
+from manage.common.option_parser import UsageError
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.ground.options import UsageError
-from manage.status.locating import places_of
+from manage.status.resource_location import places_of
 
 _OPERATION = "asyncmon"
 """The operation name that Pacemaker's controller records for an unsolicited failure."""

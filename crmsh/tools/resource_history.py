@@ -6,15 +6,15 @@ import sys
 from collections.abc import Iterator
 
 from cib.document import Document
-from crmsh.caller.frame import ToolCall
+from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from manage.backend import Backend
-from manage.status.blocks import format_timestamp
 from manage.status.model import ResourceView
 from manage.status.reader import read_status
-from manage.status.result_words import status_text
-from pengine.document.state import HistoryEntry
-from pengine.local_zone import process_zone
+from manage.status.result_codes import status_text
+from manage.status.text_blocks import format_timestamp
+from pengine.document.cluster_state import HistoryEntry
+from pengine.local_timezone import process_zone
 from pengine.status.history_order import active_range, sort_entries
 from pengine.unpack import unpack
 

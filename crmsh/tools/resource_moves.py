@@ -6,16 +6,16 @@ import datetime
 import sys
 
 from cib.tree.xml import children, descendants
-from crmsh.caller.frame import ToolCall
-from crmsh.caller.messages import write_message
+from crmsh.invocation.messages import write_message
+from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.move_constraints import ban, clear, lifetime_end, node_of, parent_scope_notice, prefer
-from manage.actions.parameters import find_resource_for_tool
+from manage.actions.resource_parameters import find_resource_for_tool
 from manage.backend import Backend
-from manage.configuration.nesting import Nesting
+from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import placed_on
+from manage.status.queries import placed_on
 
 
 def _end(call: ToolCall) -> str:

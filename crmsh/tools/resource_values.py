@@ -6,10 +6,10 @@ import time
 
 from cib.document import Document
 from cib.tree.xml import Element, children, descendants, parent_of, without_status
-from crmsh.caller.frame import ToolCall
+from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.parameters import (
+from manage.actions.resource_parameters import (
     SET_TAGS,
     Written,
     delete_parameter,
@@ -19,16 +19,16 @@ from manage.actions.parameters import (
     set_parameter,
 )
 from manage.backend import Backend
+from manage.common.option_parser import UsageError
 from manage.configuration.references import constraints_of
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.options import UsageError
-from pengine.bounds import SchedulerLimitError
-from pengine.local_zone import process_zone
-from pengine.run.resources import evaluate_for, parameters_on
+from pengine.constants import CLONE
+from pengine.limits import SchedulerLimitError
+from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from pengine.vocabulary import CLONE
+from pengine.working_set.resources import evaluate_for, parameters_on
 
 _IMPLIED = ("resource-stickiness", "globally-unique")
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from crmsh.caller.frame import Tool
-from ipc.digits import is_number
-from manage.ground.options import REQUIRED, Option, Parsed, UsageError
-from manage.simulation.modifications import (
+from crmsh.invocation.tool_runner import Tool
+from ipc.text.integers import is_number
+from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
+from manage.simulation.injected_events import (
     ACTIVATING,
     FAILING,
     GRANTING,
@@ -19,7 +19,7 @@ from manage.simulation.modifications import (
     TicketModified,
     parse_flag,
 )
-from pengine.simulation.carry_out import OperationFailure
+from pengine.simulation.graph_execution import OperationFailure
 
 _O, _E, _A, _S = "Operations", "Synthetic cluster events", "Artifacts", "Data source"
 _NOTES = """

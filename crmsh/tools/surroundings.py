@@ -7,7 +7,7 @@ import sys
 
 import msgspec
 
-from host.health.surroundings import inspect_local_node
+from host.health.node_inspection import inspect_local_node
 from manage.backend import LiveBackend, own_name
 
 SECONDS_MAX = 20

@@ -3,15 +3,15 @@
 import os
 import sys
 
-from host.placing import unit_ends
+from host.install import unit_stop_hooks
 
 
 def main(unit: str) -> None:
     """Propagate a unit's stop to the other unit. An error from systemd is logged but does not fail the unit."""
-    if unit == unit_ends.PACEMAKER:
-        refusal = unit_ends.on_pacemaker_stop()
+    if unit == unit_stop_hooks.PACEMAKER:
+        refusal = unit_stop_hooks.on_pacemaker_stop()
     else:
-        refusal = unit_ends.on_node_stop(ended_well=os.environ.get("SERVICE_RESULT") == "success")
+        refusal = unit_stop_hooks.on_node_stop(ended_well=os.environ.get("SERVICE_RESULT") == "success")
     if refusal:
         sys.stderr.write(f"{refusal}\n")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from host.placing import grammars
+from host.install import cib_schemas
 
 if __name__ == "__main__":
-    grammars.write(Path(sys.argv[1]))
+    cib_schemas.write(Path(sys.argv[1]))

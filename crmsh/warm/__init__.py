@@ -4,7 +4,7 @@
 - launcher.sh: installed under all other command names. Both launchers use the script `pacekeeper` for a new process.
 - `crmsh.warm.alone`: runs a command in its own process.
 - `crmsh.warm.server`: loads the tools and opens the socket.
-- `crmsh.warm.pool`: keeps workers ready, each for one call.
-- `crmsh.warm.call`: receives a launcher's call and runs it as if the caller had started the tool.
-- `crmsh.warm.likeness`: checks and adopts the caller's process attributes.
+- `crmsh.warm.worker_pool`: keeps workers ready, each for one call.
+- `crmsh.warm.worker`: receives a launcher's call and runs it as if the caller had started the tool.
+- `crmsh.warm.process_attributes`: checks and adopts the caller's process attributes.
 """

@@ -7,7 +7,7 @@ import sys
 from importlib import import_module
 from typing import NoReturn
 
-from crmsh.caller.frame import exit_quickly
+from crmsh.invocation.tool_runner import exit_quickly
 from host.commands import COMMANDS, HOST_COMMANDS, TOOLS
 from ipc import exit_codes
 from ipc.version import VERSION

@@ -11,18 +11,18 @@ import os
 import socket
 from collections.abc import Callable
 
-from crmsh.caller import frame
-from crmsh.warm import pool
-from crmsh.warm.call import Main, handle_call
-from crmsh.warm.likeness import ProcessAttributes
+from crmsh.invocation import tool_runner
+from crmsh.warm import worker_pool
+from crmsh.warm.process_attributes import ProcessAttributes
+from crmsh.warm.worker import Main, handle_call
 from host.commands import WARM_TOOLS
-from ipc.directories import NodeDirectories
-from ipc.on_demand import import_deferred_modules
-from ipc.ordinary import reset_priority
-from ipc.output import follow_rotation
+from ipc.files.node_directories import NodeDirectories
+from ipc.lazy_import import import_deferred_modules
+from ipc.log.rotation import follow_rotation
+from ipc.system.process_priority import reset_priority
 
 MODULES = (
-    "cib.patches.diff", "crmd.client", "manage.status.locating", "manage.status.text",
+    "cib.patches.diff", "crmd.client", "manage.status.resource_location", "manage.status.text",
     "manage.status.xml_output",
 )  # fmt: skip
 """Modules that the tools import lazily, preloaded here."""
@@ -56,7 +56,7 @@ def main() -> None:
     for module in MODULES:
         importlib.import_module(module)
     import_deferred_modules()
-    frame.is_shared = True
+    tool_runner.is_shared = True
     likeness = ProcessAttributes()
     gc.collect()
     gc.freeze()  # a collection in a fork would touch, and so copy, every page
@@ -72,7 +72,7 @@ def main() -> None:
     listener.listen(CALLERS_MAX)
     listener.setblocking(False)
     try:
-        pool.run_pool(listener, take, READY, end=0)
+        worker_pool.run_pool(listener, take, READY, end=0)
     finally:
         path.unlink(missing_ok=True)
 

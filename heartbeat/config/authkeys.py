@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from ipc.problems import Problem, Severity, has_errors
-from ipc.saved_text import as_utf8
+from ipc.text.config_problems import Problem, Severity, has_errors
+from ipc.text.encodings import as_utf8
 
 Method = Literal["crc", "md5", "sha1", "sha256", "aes256-gcm"]
 METHODS: tuple[Method, ...] = ("crc", "md5", "sha1", "sha256", "aes256-gcm")

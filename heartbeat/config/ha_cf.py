@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport, StonithLine
+from heartbeat.config.cib_import_settings import NOTHING_NAMED, ForImport, StonithLine
 from heartbeat.config.ha_cf_directives import (
     ACCEPTED,
     DIRECTIVES,
@@ -23,11 +23,11 @@ from heartbeat.config.ha_cf_directives import (
 from heartbeat.config.ha_cf_values import BadValue
 from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Link, Mcast, describe
 from heartbeat.messages import ClusterSettings, Engine
-from heartbeat.tiebreak.evidence import Tiebreakers
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from heartbeat.timing import Timing
-from ipc.problems import Problem, Severity, is_plain, lines_of
-from ipc.saved_text import as_utf8
-from ipc.units import Milliseconds
+from ipc.text.config_problems import Problem, Severity, is_plain, lines_of
+from ipc.text.encodings import as_utf8
+from ipc.time_units import Milliseconds
 
 FILE_BYTES_MAX = 256 * 1024
 KEEPALIVE_DEFAULT = Milliseconds(1000)

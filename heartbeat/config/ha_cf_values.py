@@ -4,8 +4,8 @@ import re
 from ipaddress import IPv6Address
 
 from heartbeat.addresses import is_link_local, on_device, parsed, without_zone, zone_of
-from ipc.system_log import FACILITIES
-from ipc.units import Milliseconds
+from ipc.log.syslog import FACILITIES
+from ipc.time_units import Milliseconds
 
 DURATION_FORM = "seconds such as 2 or 0.5, or with a unit: 1500ms, 2s, 1m"
 

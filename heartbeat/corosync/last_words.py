@@ -4,7 +4,7 @@ import contextlib
 import sys
 
 from heartbeat import last_words
-from heartbeat.corosync.library import CorosyncError, Group
+from heartbeat.corosync.library_bindings import CorosyncError, Group
 from heartbeat.corosync.messages import LAST_WORDS_GROUP
 
 

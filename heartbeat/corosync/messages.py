@@ -58,7 +58,9 @@ class Standing(msgspec.Struct, frozen=True, tag="s", array_like=True):
     resets_after_ms: int = 0
     hears: tuple[Member, ...] = ()
     answers: tuple[int, ...] = ()
-    """Acknowledged sequence numbers for watchdog fencing, as in a heartbeat; see `heartbeat.quorum.self_reset`."""
+    """Acknowledged sequence numbers for watchdog fencing, as in a heartbeat; see
+    `heartbeat.quorum.watchdog_fencing`.
+    """
 
 
 class Goodbye(msgspec.Struct, frozen=True, tag="g", array_like=True):

@@ -6,8 +6,6 @@ describes the protocol.
 
 from msgspec.structs import replace
 
-from heartbeat.corosync.delivery import TIMER_PREFIX as DELIVERY_TIMERS
-from heartbeat.corosync.delivery import DeliveryEffect, GroupDelivery
 from heartbeat.corosync.events import (
     CorosyncEffect,
     CorosyncEnded,
@@ -23,6 +21,9 @@ from heartbeat.corosync.events import (
     RingChanged,
     RingSettings,
 )
+from heartbeat.corosync.membership import SILENT_TURNS, Agreed, GroupViews
+from heartbeat.corosync.message_delivery import TIMER_PREFIX as DELIVERY_TIMERS
+from heartbeat.corosync.message_delivery import DeliveryEffect, GroupDelivery
 from heartbeat.corosync.messages import (
     PAYLOAD_BYTES_MAX,
     Carried,
@@ -33,11 +34,9 @@ from heartbeat.corosync.messages import (
     Standing,
     Unheard,
 )
-from heartbeat.corosync.minority_lease import MinorityLease
 from heartbeat.corosync.quorum import RingQuorum
-from heartbeat.corosync.views import SILENT_TURNS, Agreed, GroupViews
+from heartbeat.corosync.watchdog_lease import MinorityLease
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
-from heartbeat.layer import Lifecycle, MessagingLayer
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -56,8 +55,9 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
 )
+from heartbeat.messaging_layer import Lifecycle, MessagingLayer
 from heartbeat.packets import LastWord
-from heartbeat.quorum.self_reset import ResetPromise
+from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, StreamBroken
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
@@ -71,12 +71,12 @@ from heartbeat.supervision.events import (
     StopNodeAsked,
     ToController,
 )
-from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
-from heartbeat.views.view_change import Installed, note_installed
-from ipc.limits import MESSAGE_BYTES_MAX
-from ipc.note import Note
+from heartbeat.views.draining_peers import TIMER_PREFIX as EMPTYING_TIMERS
+from heartbeat.views.membership_change import Installed, note_installed
+from ipc.log.record import Note
+from ipc.size_limits import MESSAGE_BYTES_MAX
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 TURN_TIMER = "group.turn"
 AWAITED_TIMER = "group.awaited"

@@ -4,8 +4,8 @@ Votequorum decides whether the view is quorate. This module decides whether it m
 """
 
 from heartbeat.corosync.events import QuorumSaid
+from heartbeat.corosync.membership import Agreed
 from heartbeat.corosync.messages import RingId
-from heartbeat.corosync.views import Agreed
 from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis
 
 

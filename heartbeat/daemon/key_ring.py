@@ -5,10 +5,10 @@ import os
 import msgspec
 
 from heartbeat.config.authkeys import AuthKeys
-from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
-from heartbeat.daemon.last_words_process import CrashAnnouncerProcess
+from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
+from heartbeat.daemon.crash_announcer_process import CrashAnnouncerProcess
 from heartbeat.messages import Member
-from heartbeat.network.streams import StreamHub
+from heartbeat.network.tcp_streams import StreamHub
 from heartbeat.packets import Echo, OtherEngine, Packet, SizePacket
 from heartbeat.tiebreak.messages import Ask
 

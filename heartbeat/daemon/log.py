@@ -7,9 +7,9 @@ import threading
 from datetime import datetime
 from pathlib import Path
 
-from ipc.note import Level, Note, render
-from ipc.output import open_output
-from ipc.system_log import SystemLog
+from ipc.log.record import Level, Note, render
+from ipc.log.rotation import open_output
+from ipc.log.syslog import SystemLog
 
 WAITING_MAX = 10_000
 """The maximum number of queued log lines. Further lines are counted and dropped."""

@@ -9,9 +9,9 @@ import msgspec
 from heartbeat.lock_file import is_locked
 from heartbeat.packets import Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 from ipc.module_command import module_command
-from ipc.note import Note
 from ipc.supervision import SELF_STOP_FINISHED, STOP_ALL_OPTION
 
 POLL_MS = 50

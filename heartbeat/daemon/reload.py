@@ -11,15 +11,14 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from heartbeat.checks import CheckedFiles, check_files
 from heartbeat.config import authkeys_editing
-from heartbeat.config.alike import settings_of
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
-from heartbeat.config.comparison import compare_config, compare_keys
+from heartbeat.config.cluster_wide_settings import settings_of
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, with_times, without_node
 from heartbeat.config.links import Ucast
-from heartbeat.crypto.key_box import BadBox, WrappingKeyPair
+from heartbeat.config.reload_diff import compare_config, compare_keys
+from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
 from heartbeat.daemon.watchdog_feeder import load_reset_promise
 from heartbeat.file_changes import (
     AddKey,
@@ -38,11 +37,12 @@ from heartbeat.file_changes import (
 from heartbeat.network.link_changes import LinkChanges, prepare, remaining
 from heartbeat.network.links import LinkError, UdpLink, address_of
 from heartbeat.network.pings import Pings
+from heartbeat.preflight_checks import CheckedFiles, check_files
 from heartbeat.realtime import boot_clock
-from ipc.directories import NodeDirectories
-from ipc.saved_text import as_utf8
-from ipc.units import Milliseconds
-from ipc.whole_files import replace_file
+from ipc.files.atomic_write import replace_file
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.encodings import as_utf8
+from ipc.time_units import Milliseconds
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from heartbeat.config.authkeys import AuthKeys, read_authkeys
 from heartbeat.config.key_compatibility import ADVICE, disconnection, lost_peers
 from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.file_changes import Keys
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 OVERRIDE = "to apply the files anyway, run 'heartbeat reload -F'"
 

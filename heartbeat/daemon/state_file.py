@@ -16,7 +16,7 @@ from pathlib import Path
 import msgspec
 
 from heartbeat.events import DurableState
-from ipc.decoding import from_json
+from ipc.transport.safe_decoding import from_json
 
 FILE_NAME = "heartbeat.state"
 SPARE_NAME = "heartbeat.state.spare"

@@ -15,7 +15,7 @@ import struct
 from pathlib import Path
 
 from heartbeat.timing import WATCHDOG_S_MIN, watchdog_timeout_ms
-from ipc.note import Note
+from ipc.log.record import Note
 
 FEED_S = 0.5
 """The interval between writes to the watchdog."""

@@ -13,10 +13,10 @@ from typing import Any
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
 from heartbeat.file_changes import WatchdogNow
-from heartbeat.layer import MessagingLayer
+from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.realtime import boot_clock
-from ipc.note import Note
-from ipc.reboot import WATCHDOG_VARIABLE
+from ipc.log.record import Note
+from ipc.system.reboot import WATCHDOG_VARIABLE
 
 _FILE = "resets-itself"
 _BOOT = Path("/proc/sys/kernel/random/boot_id")

@@ -92,7 +92,7 @@ def _set_multicast(link: UdpLink, line: Mcast) -> None:
 def _set_targets(link: UdpLink, plan: LinkPlan, targets: tuple[tuple[str, int], ...], local: str) -> None:
     """Update a unicast link's destinations.
 
-    Active peers whose address was removed are kept as learned destinations; see `heartbeat.network.link_watch`.
+    Active peers whose address was removed are kept as learned destinations; see `heartbeat.network.link_manager`.
     """
     _keep(link)
     gone = {address for address, _ in link.targets} - {address for address, _ in targets}

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from heartbeat.file_changes import NarrowPath
 from heartbeat.messages import Member
 from heartbeat.packets import SizeReport, SizeWish
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 STEPS = (576, 1024, 1280, 1360, 1400, 1420, 1450, 1480, 1492, 1500, 4000, 8000, 8900, 9000)
 """The smaller probe sizes, which are common MTUs of networks and tunnels."""

@@ -3,7 +3,7 @@
 import socket
 
 from heartbeat.config.links import Mcast
-from heartbeat.last_words_plan import LinkTarget
+from heartbeat.crash_announcement_plan import LinkTarget
 from heartbeat.network.interfaces import family_of
 from heartbeat.network.links import UdpLink, set_multicast, set_multicast_interface, udp_socket
 

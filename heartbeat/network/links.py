@@ -25,7 +25,7 @@ from heartbeat.network.interfaces import (
     look_up,
     own_address_to,
 )
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 _IP_PKTINFO = 8
 _MULTICAST_ALL = {socket.AF_INET: (socket.IPPROTO_IP, 49), socket.AF_INET6: (socket.IPPROTO_IPV6, 29)}
@@ -103,9 +103,9 @@ class UdpLink:
     """The local address given with `--bind`, if any."""
     heard: dict[str, LastHeard] = field(default_factory=dict)
     guests: dict[str, str] = field(default_factory=dict)
-    """The learned addresses of peers, where ha.cf does not list them (`heartbeat.network.link_watch`)."""
+    """The learned addresses of peers, where ha.cf does not list them (`heartbeat.network.link_manager`)."""
     narrow: dict[str, NarrowPath] = field(default_factory=dict)
-    """The MTU black holes on this link, by peer (`heartbeat.network.link_probes`)."""
+    """The MTU black holes on this link, by peer (`heartbeat.network.mtu_probes`)."""
     retired: bool = False
     """Whether the link was removed from ha.cf. It stays open while a peer depends on it."""
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from heartbeat.messages import Member
 from heartbeat.packets import Echo, Heartbeat, OtherEngine, Packet, SizePacket
-from ipc.decoding import msgpack_decoder
+from ipc.transport.safe_decoding import msgpack_decoder
 
 LARGE_BYTES = 512
 

@@ -11,9 +11,9 @@ from collections.abc import Callable
 from heartbeat.addresses import is_ipv6, on_device, zone_of
 from heartbeat.network.interfaces import family_of, is_local, own_address_to, socket_address
 from heartbeat.network.links import LinkError, resolve
-from ipc.echo import EchoSocket
-from ipc.note import Note
-from ipc.units import Milliseconds
+from ipc.log.record import Note
+from ipc.system.icmp_echo import EchoSocket
+from ipc.time_units import Milliseconds
 
 _REPLIES_AT_ONCE = 64
 EVERY_MS_MAX = 1000

@@ -5,15 +5,15 @@ from heartbeat.messages import Member, Quorum, QuorumChanged, View
 from heartbeat.packets import NO_ARBITER, Heartbeat, view_id
 from heartbeat.quorum.votes import QuorumCore
 from heartbeat.supervision.events import ToController
-from heartbeat.tiebreak.evidence import Evidence, Tiebreakers
+from heartbeat.tiebreak.arbiter_vote import ArbitersVote
 from heartbeat.tiebreak.messages import ArbiterAnswer
 from heartbeat.tiebreak.ping_node import PingNode
-from heartbeat.tiebreak.vote import ArbitersVote
+from heartbeat.tiebreak.quorum_inputs import Evidence, Tiebreakers
 from heartbeat.timing import Timing
-from heartbeat.views.detector import Detector
-from ipc.note import Note
+from heartbeat.views.failure_detector import Detector
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
 
 TIMER_PREFIX = "quorum."
 ALONE_TIMER = "quorum.alone"

@@ -10,8 +10,8 @@ step into two partitions that both have quorum.
 """
 
 from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View
-from heartbeat.tiebreak.evidence import NOTHING, Evidence
-from ipc.units import Milliseconds
+from heartbeat.tiebreak.quorum_inputs import NOTHING, Evidence
+from ipc.time_units import Milliseconds
 
 _CONFIRM_ADVICE = "if you have verified that {0} is powered off, run 'stonith_admin --confirm={0}'"
 

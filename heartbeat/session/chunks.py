@@ -3,7 +3,7 @@
 from collections import deque
 
 from heartbeat.session.messages import Chunk
-from ipc.limits import MESSAGE_BYTES_MAX
+from ipc.size_limits import MESSAGE_BYTES_MAX
 
 CHUNK_BYTES = 16 * 1024
 """The maximum payload of one chunk."""

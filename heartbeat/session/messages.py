@@ -3,7 +3,7 @@
 import msgspec
 
 from heartbeat.messages import Delivered, Member, View
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 # segments sent between two sessions

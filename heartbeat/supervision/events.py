@@ -3,7 +3,7 @@
 import msgspec
 
 from heartbeat.messages import HeartbeatToController, StillHere, StopReady, StopWaits
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import ExecutorState, ProcessName, SupervisorToChild
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 

@@ -2,7 +2,7 @@
 
 - Startup: lrmd starts before crmd. The node may join once both are attached and lrmd knows the state of its resources.
 - Restart: a dead child is restarted immediately, with exponential backoff from the third death within a minute.
-  Timeouts exclude time in which the child could not run (`ipc.patience`).
+  Timeouts exclude time in which the child could not run (`ipc.pause_aware_timeout`).
 - Shutdown: crmd moves resources away, lrmd stops the rest and exits, and the node announces that it is leaving. Peers
   then start its resources without fencing it, so the announcement is sent only if lrmd reported that all have stopped.
 - Controller failure: once crmd is reported as gone, peers may start this node's resources. Without fencing, the node
@@ -33,11 +33,11 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from ipc.note import Level, Note
-from ipc.patience import PauseAwareTimeout
+from ipc.log.record import Level, Note
+from ipc.pause_aware_timeout import PauseAwareTimeout
 from ipc.supervision import ProcessName, StopEverything
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 DEATHS_MAX = 3
 """After this many deaths within DEATHS_WINDOW_MS, restarts are delayed and crmd is reported as gone."""

@@ -11,7 +11,7 @@ import msgspec
 
 from heartbeat.messages import Member
 from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 HEARD_MS = 3500
 """The silence after which a node is considered unreachable. This is three missed requests at one per second."""

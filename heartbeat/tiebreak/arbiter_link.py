@@ -10,12 +10,12 @@ import msgspec
 from heartbeat.addresses import is_ipv6, with_port, without_zone
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.links import ArbiterAddress
-from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused
+from heartbeat.crypto.datagram_auth import DatagramOpener, DatagramRefused
 from heartbeat.network.interfaces import family_of, socket_address
 from heartbeat.network.links import LinkError, resolve
 from heartbeat.tiebreak.messages import ArbiterAnswer
-from ipc.decoding import msgpack_decoder
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.transport.safe_decoding import msgpack_decoder
 
 _BYTES_MAX = 65_536
 _AT_ONCE = 16

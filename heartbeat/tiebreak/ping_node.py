@@ -5,7 +5,7 @@ address counts only if it was replying until then. Otherwise a router restart wo
 peer.
 """
 
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 
 class PingNode:

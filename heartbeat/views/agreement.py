@@ -11,9 +11,9 @@ import msgspec
 from heartbeat.events import Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Propose, RefusalReason, Refuse, ViewId, Withdraw, view_id
-from heartbeat.views.durable_promises import DurableStateTracker
+from heartbeat.views.durable_state import DurableStateTracker
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
 
 ROUND_TIMER = "membership.round"
 VOTES_PER_RESEND = 16

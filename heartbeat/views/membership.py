@@ -2,7 +2,7 @@
 
 docs/design/membership.md explains why these rules are safe:
 
-- A view is a set of incarnations that all receive each other's heartbeats (`heartbeat.views.clique`).
+- A view is a set of incarnations that all receive each other's heartbeats (`heartbeat.views.member_selection`).
 - A node seeks a new view only if a larger clique contains the current view, or if a member is lost, leaves, joins
   another view, fails to install the view within deadtime, or loses contact with another member.
 - The first node of the clique proposes a number above all that it has seen. Every member must vote (`agreement`).
@@ -29,13 +29,13 @@ from heartbeat.packets import (
 )
 from heartbeat.timing import Timing
 from heartbeat.views.agreement import ROUND_TIMER, Agreed, Agreement, AgreementEffect, RoundFailed
-from heartbeat.views.clique import Candidate, choose, is_clique
-from heartbeat.views.detector import Detector
-from heartbeat.views.durable_promises import DurableStateTracker
-from heartbeat.views.view_change import Installed, compare_views, note_installed
-from ipc.note import Note
+from heartbeat.views.durable_state import DurableStateTracker
+from heartbeat.views.failure_detector import Detector
+from heartbeat.views.member_selection import Candidate, choose, is_clique
+from heartbeat.views.membership_change import Installed, compare_views, note_installed
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 
 TRY_TIMER = "membership.try"
 BOUND_TIMER = "membership.bound"

@@ -26,9 +26,9 @@ from msgspec import Meta, Struct
 
 from host.joining.messages import Interface
 from ipc import exit_codes
-from ipc.decoding import from_json
+from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 FORMAT = 1
 """The format version. It changes only for incompatible changes, not for new fields that have defaults."""

@@ -8,18 +8,18 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from heartbeat.by_systemd import SYSTEMD
-from heartbeat.config.engine import record_engine, recorded_engine
+from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.messages import Engine
+from heartbeat.systemd_unit import SYSTEMD
 from host.backups.archive import BackupOrigin, SavedFile
 from host.corosync import processes
-from host.joining import service
-from host.joining.joining_node import roll_back_join
+from host.joining import node_service
+from host.joining.member_client import roll_back_join
 from host.joining.messages import File, Finding
 from host.joining.node_files import JoinFiles, belongs_to_one_cluster
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
-from manage.ground.whole_files import write_atomically
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from manage.common.atomic_files import write_atomically
 
 
 def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
@@ -59,13 +59,13 @@ def restore(
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
             if not link.is_symlink():
                 undo.callback(link.unlink, missing_ok=True)
-            service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
+            node_service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
         _reload_systemd()
         if engine == "corosync":
             processes.stop()  # The package may have started Corosync with its default configuration.
             undo.callback(processes.stop)
-            undo.callback(service.stop)
-        service.start()
+            undo.callback(node_service.stop)
+        node_service.start()
         if engine == "corosync":
             processes.sync_qdevice()
         undo.pop_all()
@@ -92,4 +92,4 @@ def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
 
 def _reload_systemd() -> None:
     if SYSTEMD.is_dir():
-        service.run_program(["systemctl", "daemon-reload"])
+        node_service.run_program(["systemctl", "daemon-reload"])

@@ -15,11 +15,11 @@ from pathlib import Path
 from msgspec import Struct
 
 from heartbeat.config.corosync_conf import parse, with_value, without_section
-from heartbeat.corosync.ring_files import DIRECTORY
-from host.corosync import here, node_list
+from heartbeat.corosync.config_files import DIRECTORY
+from host.corosync import local_corosync, node_list
 from ipc import exit_codes
-from manage.actions.other_nodes import command_error_text, is_local_node, put_file, run_on
-from manage.ground.failure import Failure
+from manage.actions.node_commands import command_error_text, is_local_node, put_file, run_on
+from manage.common.failure import Failure
 
 DATABASE = DIRECTORY / "qdevice/net/nssdb"
 """The NSS database with the cluster's client certificate, which all nodes share."""
@@ -115,8 +115,10 @@ def share_certificate(members: Sequence[str]) -> None:
 def _run_on_qnetd_host(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
     (ran,) = run_on([host], ["sh", "-c", script, "sh", *arguments], _STEP_S, given, by_ssh=True)
     if ran.code:
-        text = (f"{host} {'failed to sign the certificate' if ran.reached else 'is not reachable over ssh'}: "
-f"{command_error_text(ran)}")
+        text = (
+            f"{host} {'failed to sign the certificate' if ran.reached else 'is not reachable over ssh'}: "
+            f"{command_error_text(ran)}"
+        )
         raise Failure(
             exit_codes.ERROR, text, ("  To set up the certificate manually, see 'crm help manual corosync'.",)
         )
@@ -124,7 +126,7 @@ f"{command_error_text(ran)}")
 
 
 def _certutil(*arguments: str) -> None:
-    done = here.run_tool(_CERTUTIL, arguments)
+    done = local_corosync.run_tool(_CERTUTIL, arguments)
     if done.returncode:
         said = tuple((done.stdout + done.stderr).splitlines())
         raise Failure(exit_codes.ERROR, f"'{_CERTUTIL} {' '.join(arguments)}' failed", said)

@@ -15,13 +15,13 @@ from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import FilesChanged
 from heartbeat.config.corosync_conf import Section, config_digest, encoded, parse, with_value
-from heartbeat.crypto.key_box import wrap_key
+from heartbeat.crypto.key_wrapping import wrap_key
 from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
-from host.corosync import here, node_list
+from host.corosync import local_corosync, node_list
 from host.corosync.change_risks import Risk, RunningCluster, file_risks, reload_risks
 from ipc import exit_codes
 from manage.actions.watchdog_fencing import relied_on
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
 _KNET = ("", "knet")
@@ -55,13 +55,13 @@ class Rollout:
         self._client, self._force = client, force
         self._seen = self._request(None, trial=True)
         self.rings = rings_of(self._seen)
-        self.text = here.read_text()
+        self.text = local_corosync.read_text()
         self.root = self._parsed(self.text)
 
     @property
     def off(self) -> list[str]:
         """The configured nodes that are offline and will not receive the change."""
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             return [node.name for node in node_list.listed(self.root) if node.name not in self.rings]
 
     @property
@@ -82,12 +82,12 @@ class Rollout:
             raise Failure(error.rc, error.text, error.details) from None
         rings = {node: ring for node, ring in self.rings.items() if node != leaving}
         cluster = RunningCluster(rings, dict(node_ids), relied_on(document, self._seen.members))
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             return list(reload_risks(root, cluster))
 
     def change(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
         """Apply `edit` to corosync.conf, distribute the result and reload Corosync."""
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             text = edit(self.text)
         self._refuse_risks(text)
         if text != self.text or any(ring.not_in_force for ring in self.rings.values()):
@@ -102,7 +102,7 @@ class Rollout:
         A running Corosync cannot change an address, so the node is briefly removed from the list if it is offline.
         Otherwise the links are briefly removed, provided that another link works.
         """
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             before = text = self.text
             for link, address in addresses.items():
                 text = node_list.with_address(text, name, link, address)
@@ -142,7 +142,7 @@ class Rollout:
 
     def remove(self, name: str, *, trial: bool = False) -> None:
         """Remove a node from the node list. The change takes effect when Corosync has stopped on that node."""
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             gone = next((node for node in node_list.listed(self.root) if node.name == name), None)
             if gone is None:
                 return
@@ -169,9 +169,9 @@ class Rollout:
         self._refuse_risks(self.text)
         text, is_encrypted = self.text, all(ring.is_encrypted for ring in self.rings.values())
         if not is_encrypted and self.root.get("totem.transport") in _KNET:
-            with here.conf_errors_as_failure():
+            with local_corosync.conf_errors_as_failure():
                 text = node_list.with_encryption(text)
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             meanwhile = with_value(text, "totem.miss_count_const", "1")
         key = os.urandom(node_list.KEY_BYTES)
         locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
@@ -213,7 +213,7 @@ class Rollout:
 
     def _refuse_risks(self, text: str, leaving: str = "") -> None:
         """Refuse the risks of a reload, and the defects that this change adds to the file."""
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             root, known = parse(text), set(file_risks(self.root))
             risks = [risk for risk in file_risks(root) if risk not in known]
         risks += self.risks(root, leaving)
@@ -246,7 +246,7 @@ class Rollout:
 
     def _reload(self) -> None:
         before = self.rings
-        here.reload()
+        local_corosync.reload()
         self._wait(before)
 
     def _wait(self, before: Mapping[str, RingNow]) -> None:
@@ -278,5 +278,5 @@ class Rollout:
 
     @staticmethod
     def _parsed(text: str) -> Section:
-        with here.conf_errors_as_failure():
+        with local_corosync.conf_errors_as_failure():
             return parse(text)

@@ -9,9 +9,9 @@ from cib.values.reports import Report
 from crmd.messages import Divergence
 from host.health.database_replication import about_replication
 from manage.actions.move_constraints import MoveConstraint
+from manage.common.remedy import advise
 from manage.configuration.monitors_check import check_monitors, unmonitored
-from manage.ground.remedy import advise
-from manage.simulation.standstill import InactiveReason
+from manage.simulation.inactive_resources import InactiveReason
 from manage.status.background_checks import not_run
 from manage.status.finding import REMEMBERED_S, RISK, Finding
 from manage.status.health import findings

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from cib.document import Document
-from manage.ground.remedy import Remedy, advise
+from manage.common.remedy import Remedy, advise
+from manage.replication.collection import check_replication
 from manage.replication.instances import DRBD, REDIS
-from manage.replication.readings import check_replication
 from manage.replication.replicas import Replica, Sync
 from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus

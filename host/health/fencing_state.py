@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from cib.document import Document
-from crmd.recorded.fencing_link import devices_of
-from manage.actions.asking_devices import FencingTest
-from manage.ground.remedy import advise
+from crmd.recorded.fencer_adapter import devices_of
+from manage.actions.fence_device_checks import FencingTest
+from manage.common.remedy import advise
 from manage.status.finding import RISK, UNSEEN, WELL, Finding
-from manage.status.not_running import listed
-from stonith.coverage import device_troubles
+from manage.status.stopped_resources import listed
+from stonith.device_coverage import device_troubles
 
 _TEST = advise("Test the devices (this does not fence any node)", "crm cluster fence-test")
 _RETEST = advise("Repair or reconfigure the fencing device, then repeat the test", "crm cluster fence-test")

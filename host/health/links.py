@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from heartbeat.messages import Quorum, Status
-from host.joining.machine import interfaces
+from host.joining.host_facts import interfaces
 
 
 class Ring(Struct, frozen=True):

@@ -9,18 +9,18 @@ from msgspec.structs import replace
 from crmd.client import ClientError
 from host.health.database_replication import about_replication
 from host.health.fencing_state import about_last_test
-from host.health.members_alike import about_stalls, compare, refused_nodes
-from host.health.surroundings import about_surroundings
-from host.joining.machine import addresses_of
+from host.health.node_consistency import about_stalls, compare, refused_nodes
+from host.health.node_inspection import about_surroundings
+from host.joining.host_facts import addresses_of
 from ipc import exit_codes
-from manage.actions.asking_devices import last_test
+from manage.actions.fence_device_checks import last_test
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.backend import Backend
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from manage.status.background_checks import NO_DC, not_run
 from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
-from manage.status.not_running import listed
+from manage.status.stopped_resources import listed
 
 _MACHINES = "links, disks, clocks and files"
 

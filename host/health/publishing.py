@@ -8,8 +8,8 @@ import msgspec
 from msgspec.structs import replace
 
 from crmd.health_report import HealthRun, Problem
-from host.health.examining import assess, read_state
 from host.health.live_checks import run_live_checks
+from host.health.runner import assess, read_state
 from manage.backend import Backend
 from manage.status.checks import RESULTS
 from manage.status.finding import WELL, Finding

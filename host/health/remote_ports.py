@@ -5,10 +5,10 @@ from __future__ import annotations
 import socket
 
 from cib.configuration import MachineAddress
-from host.placing.system_files import REMOTE
-from manage.ground.remedy import advise
+from host.install.system_files import REMOTE
+from manage.common.remedy import advise
 from manage.status.finding import RISK, Finding
-from ocf import icmp
+from ocf.lib import icmp
 
 _CONNECT_S = 2.0
 _PINGS = icmp.EchoSchedule(attempts=2, interval_s=0.2, timeout_s=1.0)

@@ -9,9 +9,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from lrmd.messages import Operation
-from manage.ground.remedy import advise
+from manage.common.remedy import advise
 from manage.status.finding import RISK, WRONG, Finding
-from ocf.mounts import Mount, mount_of, read_mounts
+from ocf.lib.mounts import Mount, mount_of, read_mounts
 
 FULL_PERCENT = 99
 CIB_DISK_FULL = "surroundings.cib-disk-full"

@@ -18,8 +18,8 @@ import msgspec
 from heartbeat.addresses import canonical_address, on_device
 from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
-from ipc.blocking import FramedSocket, Unreachable
-from ipc.decoding import msgpack_decoder
+from ipc.transport.blocking_client import FramedSocket, Unreachable
+from ipc.transport.safe_decoding import msgpack_decoder
 from manage.certificates import issue, make_ca
 
 PORT_DEFAULT = 9899

@@ -9,8 +9,8 @@ from heartbeat.config.ha_cf_values import BadValue, node_name
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import FilesTaken
 from host.joining.messages import Finding, Heard, LinkOffer, Machine
-from ipc.distribution import this_family
-from manage.ground.durations import human_duration
+from ipc.system.linux_distribution import this_family
+from manage.common.durations import human_duration
 
 CLOCKS_MS_MAX = 2000
 """The maximum clock difference. A larger one makes logs hard to correlate and can expire failures too early."""

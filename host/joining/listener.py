@@ -14,20 +14,20 @@ import time
 from collections.abc import Callable, Iterator
 
 from crmd.client import ClientError
-from host.joining.cluster_side import MemberAdmission
 from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
 from host.joining.invitation import Invitation, Kind
+from host.joining.member_admission import MemberAdmission
+from host.joining.member_session import JoinSession
 from host.joining.membership_lock import MembershipLock
 from host.joining.messages import PROTOCOL, Knock, Machine, Refused
-from host.joining.remote_side import RemoteAdmission
-from host.joining.remote_visit import RemoteJoinSession
+from host.joining.remote_admission import RemoteAdmission
+from host.joining.remote_session import RemoteJoinSession
 from host.joining.token import SECRET_BYTES, JoinToken
-from host.joining.visit import JoinSession
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
 from manage.backend import LiveBackend
-from manage.ground.failure import Failure, format_os_error
+from manage.common.failure import Failure, format_os_error
 
 PORTS = 16
 """The maximum number of open invitations. Each uses its own port."""

@@ -15,17 +15,17 @@ from typing import Literal
 
 import msgspec
 
-from crmd.remote_access.machines import DIRECTORY
-from heartbeat.config.engine import FILE_NAME as ENGINE
-from heartbeat.corosync import ring_files
+from crmd.remote_access.remote_node_certificates import DIRECTORY
+from heartbeat.config.cluster_stack import FILE_NAME as ENGINE
+from heartbeat.corosync import config_files
 from heartbeat.daemon.state_file import StateUnreadable, read_state, write_state
 from heartbeat.events import DurableState
 from host.joining.messages import FILES_BYTES_MAX, File
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
-from manage.ground.failure import Failure
-from manage.ground.whole_files import write_atomically
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from manage.common.atomic_files import write_atomically
+from manage.common.failure import Failure
 
 HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
@@ -167,7 +167,7 @@ class JoinFiles:
 
     def _directory(self, place: Place) -> Path:
         if place == "corosync":
-            return ring_files.DIRECTORY
+            return config_files.DIRECTORY
         return self._directories.config if place == "config" else self._directories.state
 
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import shutil
 
-from crmd.remote_access.machines import DIRECTORY
-from heartbeat.corosync.ring_files import CONF, KEY
-from host.corosync import here, processes
-from host.joining import remote_service, service
+from crmd.remote_access.remote_node_certificates import DIRECTORY
+from heartbeat.corosync.config_files import CONF, KEY
+from host.corosync import local_corosync, processes
+from host.install.system_setup import release
+from host.joining import node_service, remoted_control
 from host.joining.node_files import HA_CF
-from host.placing.machine import release
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 REMOVED = ".removed"
 """The suffix for retired configuration files. Renaming ha.cf prevents a start but keeps the file for reference."""
@@ -23,14 +23,14 @@ def deconfigure(directories: NodeDirectories) -> None:
         ha_cf.rename(ha_cf.with_name(HA_CF + REMOVED))
     if (directories.config / DIRECTORY).exists():  # These certificates could still control remote nodes.
         shutil.rmtree(directories.config / DIRECTORY)
-    service.enable(wanted=False)
+    node_service.enable(wanted=False)
     release()
 
 
 def leave_cluster(directories: NodeDirectories) -> None:
     """Stop and deconfigure this node and its Corosync, which would keep trying to join. Raises Failure and OSError."""
-    on_corosync = here.is_engine()
-    service.stop()
+    on_corosync = local_corosync.is_engine()
+    node_service.stop()
     if on_corosync:
         processes.stop()
         for path in (CONF, KEY):
@@ -43,7 +43,7 @@ def leave_cluster(directories: NodeDirectories) -> None:
 
 def deconfigure_remote(directories: NodeDirectories) -> None:
     """Stop and disable this remote node, and delete its certificates. Raises Failure and OSError."""
-    remote_service.stop(directories)
-    remote_service.enable(wanted=False)
+    remoted_control.stop(directories)
+    remoted_control.enable(wanted=False)
     shutil.rmtree(directories.config / DIRECTORY)
     release()

@@ -9,18 +9,18 @@ from ipaddress import ip_address
 from pathlib import Path
 
 from crmd.corosync_conf import runs_no_cluster
+from heartbeat.config.cluster_stack import FILE_NAME as ENGINE
 from heartbeat.config.corosync_conf import Section, encoded
-from heartbeat.config.engine import FILE_NAME as ENGINE
-from heartbeat.corosync import ring_files
+from heartbeat.corosync import config_files
 from heartbeat.network.interfaces import family_of
-from host.corosync import here, node_list
+from host.corosync import local_corosync, node_list
 from host.corosync.quorum_device import DATABASE
 from host.corosync.rollout import Rollout
-from host.joining.machine import addresses_of
+from host.joining.host_facts import addresses_of
 from host.joining.messages import File, Finding, Interface, LinkOffer
 from ipc import exit_codes
-from ipc.distribution import this_family
-from manage.ground.failure import Failure
+from ipc.system.linux_distribution import this_family
+from manage.common.failure import Failure
 
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
@@ -29,21 +29,21 @@ def first_files(cluster: str, links: Sequence[Interface]) -> list[File]:
     """Return the Corosync configuration, key and stack record for a new cluster."""
     conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
     return [
-        File("corosync", ring_files.CONF.name, encoded(conf), 0o644),
-        File("corosync", ring_files.KEY.name, os.urandom(node_list.KEY_BYTES), 0o400),
+        File("corosync", config_files.CONF.name, encoded(conf), 0o644),
+        File("corosync", config_files.KEY.name, os.urandom(node_list.KEY_BYTES), 0o400),
         _ENGINE,
     ]
 
 
 def shared_files() -> Iterator[File]:
     """Yield the Corosync files for a new node: configuration, key and quorum device certificate. Raises Failure."""
-    root = here.read_root()
-    paths = [ring_files.CONF, ring_files.key_file(root)]
+    root = local_corosync.read_root()
+    paths = [config_files.CONF, config_files.key_file(root)]
     paths += sorted(DATABASE.glob("*")) if root.below("quorum.device") else ()
     try:
         for path in paths:
-            if path.is_file() and path.is_relative_to(ring_files.DIRECTORY):
-                name = str(path.relative_to(ring_files.DIRECTORY))
+            if path.is_file() and path.is_relative_to(config_files.DIRECTORY):
+                name = str(path.relative_to(config_files.DIRECTORY))
                 yield File("corosync", name, path.read_bytes(), path.stat().st_mode & 0o777)
     except OSError as error:
         raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None
@@ -55,7 +55,7 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
 
     `has_device` is whether corosync-qdevice is installed.
     """
-    if not (key := ring_files.key_file(root)).is_relative_to(ring_files.DIRECTORY):
+    if not (key := config_files.key_file(root)).is_relative_to(config_files.DIRECTORY):
         yield Finding(
             f"Corosync's key file {key} is not copied automatically",
             f"run 'scp -p {key} root@{name}:{key}' on a member",
@@ -68,17 +68,17 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
 
 def is_listed_at(root: Section, name: str, addresses: Sequence[str]) -> bool:
     """Return whether Corosync's node list has this name with one of these addresses. Raises Failure."""
-    with here.conf_errors_as_failure():
+    with local_corosync.conf_errors_as_failure():
         words = [word for node in node_list.listed(root) if node.name == name for word in node.addresses.values()]
     return any(address in addresses for word in words for address in addresses_of(word))
 
 
 def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> list[LinkOffer]:
     """Return this node's Corosync links in order. Raises Failure if one is down, since a new node needs all of them."""
-    with here.conf_errors_as_failure():
+    with local_corosync.conf_errors_as_failure():
         own = next((node for node in node_list.listed(root) if node.name == os.uname().nodename), None)
         if own is None:
-            raise Failure(exit_codes.CONFIG, f"{here.conf_path()} does not list {os.uname().nodename}")
+            raise Failure(exit_codes.CONFIG, f"{local_corosync.conf_path()} does not list {os.uname().nodename}")
         ports = {link: node_list.port_of(root, link) for link in own.addresses}
     found = []
     for link, word in own.addresses.items():
@@ -108,7 +108,7 @@ def _test_port(address: str, port: int) -> int:
 
 def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int, *, trial: bool = False) -> None:
     """Add a node to the node list of all members, or update its addresses and keep its ID. Raises Failure."""
-    with here.conf_errors_as_failure():
+    with local_corosync.conf_errors_as_failure():
         nodes = node_list.listed(rollout.root)
     wanted = dict(zip(nodes[0].addresses, addresses, strict=True))
     known = next((node for node in nodes if node.name == name), None)
@@ -123,7 +123,7 @@ def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int
 def foreign_conf() -> Path | None:
     """Return the path of the local corosync.conf if it may belong to another cluster, otherwise None."""
     try:
-        text = ring_files.read_conf(ring_files.CONF)
+        text = config_files.read_conf(config_files.CONF)
     except OSError:
         return None
-    return None if runs_no_cluster(text) or here.is_engine() else ring_files.CONF
+    return None if runs_no_cluster(text) or local_corosync.is_engine() else config_files.CONF

@@ -10,14 +10,14 @@ from cib.configuration import cluster_options, voters
 from crmd.client import Client, ClientError
 from heartbeat.config.corosync_conf import BadConf, encoded, parse
 from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync import ring_files
+from heartbeat.corosync import config_files
 from heartbeat.corosync.quorum_settings import read_quorum
-from heartbeat.corosync.running import RingUnusable, check_file
+from heartbeat.corosync.runtime_config import RingUnusable, check_file
 from heartbeat.file_changes import FilesTaken
 from host.restarting.risks import ClusterFacts, rings_in
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import LiveBackend
-from manage.drill.votes import Votes, corosync_votes
+from manage.drill.quorum import Votes, corosync_votes
 
 
 def member_trials(client: Client) -> dict[str, FilesTaken]:
@@ -41,7 +41,7 @@ def gather(client: Client) -> ClusterFacts:
         return replace(facts, wait_for_all=waits)
     names = tuple(name for name, _ in state.node_ids)
     try:
-        conf = parse(ring_files.read_conf(ring_files.CONF))
+        conf = parse(config_files.read_conf(config_files.CONF))
         votes, waits = corosync_votes(conf, state.node_ids), read_quorum(conf).wait_for_all
     except (OSError, BadConf):
         return replace(facts, voters=names, wait_for_all=True)
@@ -53,12 +53,12 @@ def gather(client: Client) -> ClusterFacts:
 def corosync_start_errors(node: str) -> list[str]:
     """Return why Corosync would not start with this machine's corosync.conf."""
     try:
-        text = ring_files.read_conf(ring_files.CONF)
+        text = config_files.read_conf(config_files.CONF)
         root = parse(text)
         check_file(root, node)
-        errors = [*read_quorum(root).startup_errors, *ring_files.validation_errors(encoded(text))]
+        errors = [*read_quorum(root).startup_errors, *config_files.validation_errors(encoded(text))]
     except BadConf as error:
-        errors = [error.at(ring_files.CONF)]
+        errors = [error.at(config_files.CONF)]
     except (OSError, RingUnusable) as error:
         errors = [str(error)]
     return [f"Corosync would fail to restart on {node}: {text}" for text in errors]

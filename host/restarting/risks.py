@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from heartbeat.config.ha_cf_values import duration
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import FilesTaken, RingNow
-from manage.drill.votes import Votes
+from manage.drill.quorum import Votes
 
 _COLD_START = (
     "undo the change, or make it on all nodes and run 'crm cluster stop --all; crm cluster start --all', "

@@ -4,7 +4,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.outage import Recording

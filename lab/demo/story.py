@@ -6,7 +6,7 @@ from typing import Protocol
 
 import msgspec
 
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lab.observer import Observer, StatusSample
 from lab.outage import Kind, Recording, outage_after
 from lab.probe import boottime_ms

@@ -17,15 +17,15 @@ from lab.simulator.promises.remotes import RemoteWatch
 from lab.simulator.promises.resources import ResourceWatch
 from lab.simulator.world import BOOT_OFFSET_MS, World
 from lrmd.messages import inner_name
+from manage.common.durations import human_duration
 from manage.drill.random_messages import Event, Finding, Kind
-from manage.ground.durations import human_duration
-from pengine.vocabulary import CLONE
+from pengine.constants import CLONE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from crmd.events import Scheduled
-    from ipc.note import Note
+    from ipc.log.record import Note
     from lab.drill.needs import Need
     from lab.simulator.machine import SimulatedMachine
     from lab.simulator.process import SimulatedProcess

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from cib.values.scalars import interval_ms_or, leading_integer
 from lab.simulator.power import METADATA, Power
 from stonith.device import Device
-from stonith.hosts import in_static_list, static_names
+from stonith.host_mapping import in_static_list, static_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -15,7 +15,7 @@ from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Weather
 from lab.simulator.process import SimulatedProcess
 from lab.simulator.third_party import ARBITER, ROUTER
-from manage.ground.durations import human_duration
+from manage.common.durations import human_duration
 
 NOTICED_WITHIN_MS = 900_000
 """A resource whose monitor interval is longer than this is never chosen to fail."""

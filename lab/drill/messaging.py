@@ -10,7 +10,7 @@ from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.timing import watchdog_timeout_ms
-from host.joining import new_cluster
+from host.joining import initial_config
 from host.joining.messages import Interface
 from lab.simulator.corosync.conf import CorosyncConf
 from lab.simulator.scenario import WATCHDOGS, Scenario
@@ -97,7 +97,7 @@ def _usual(members: list[str], *, has_watchdog: bool) -> HaConfig:
 
     Placeholder names are used, because ha.cf rejects some node names that the CIB allows.
     """
-    text = new_cluster.ha_cf("n0", [Interface("eth0", "192.0.2.1", 24, 1500)])
+    text = initial_config.ha_cf("n0", [Interface("eth0", "192.0.2.1", 24, 1500)])
     text += (
         "".join(f"node n{number}\n" for number in range(1, len(members))) + "watchdog /dev/watchdog\n" * has_watchdog
     )

@@ -10,23 +10,23 @@ from lxml import etree
 from cib import configuration
 from cib.document import Document
 from cib.tree.xml import Element
-from cib.upgrade.present_form import upgrade_with_status
+from cib.upgrade.in_memory import upgrade_with_status
 from cib.values.attribute_names import base_name, promotion_score_name
 from cib.values.scalars import boolean_or, leading_integer, score_or
-from crmd.incidents.starts import newest
-from crmd.recorded.fencing_link import devices_of
+from crmd.incidents.operation_timings import newest
+from crmd.recorded.fencer_adapter import devices_of
 from lab.drill.messaging import NothingToPlay, scenario_of, unplayed_settings
 from lab.drill.needs import Need, needs_of
 from lrmd.messages import inner_name
 from manage.drill.evidence import operations_in_status
 from manage.drill.forecast import abbreviated_list
 from manage.drill.random_messages import Request
-from pengine.local_zone import process_zone
-from pengine.resting.components import Components
-from pengine.run.working import Cluster, Resource
+from pengine.constants import PRIMITIVE
+from pengine.incremental.resource_components import Components
+from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from pengine.vocabulary import PRIMITIVE
+from pengine.working_set.cluster_model import Cluster, Resource
 
 PROMOTION_SCORE = 100
 """The promotion score of every instance if the CIB status has none."""

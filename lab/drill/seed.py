@@ -16,19 +16,19 @@ from lab.drill.cluster import DEEDS, Deed, DrilledCluster, DrilledOnCorosync
 from lab.drill.faults import OF_AGENTS, Fault, Faults, kinds_for
 from lab.drill.model import ClusterModel, configured_name
 from lab.simulator.machine import SimulatedMachine
+from manage.common.durations import human_duration
 from manage.drill.forecast import abbreviated_list
 from manage.drill.random_messages import Played
-from manage.ground.durations import human_duration
-from manage.simulation.explanation import describe_causes, remedies_for
-from pengine.explain.resource import NothingToExplain, explain
-from pengine.explain.service_values import Service, ServicePart
-from pengine.explain.services import services
-from pengine.explain.values import PartView
-from pengine.local_zone import process_zone
+from manage.simulation.placement_explanation import describe_causes, remedies_for
+from pengine.constants import CLONE
+from pengine.explain.explanation_types import PartView
+from pengine.explain.resource_placement import NothingToExplain, explain
+from pengine.explain.service_availability import services
+from pengine.explain.service_types import Service, ServicePart
+from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from pengine.vocabulary import CLONE
 
 EPISODES = 3
 LOOK_MS = 500

@@ -10,10 +10,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from heartbeat.config import ha_cf_values
+from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.corosync_conf import parse, with_value, without_value
-from heartbeat.config.engine import ENGINES
 from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
-from heartbeat.corosync.running import CONFIGURATION
+from heartbeat.corosync.runtime_config import CONFIGURATION
 from heartbeat.corosync.timeouts import with_token
 from heartbeat.messages import Engine
 from host.corosync import node_list

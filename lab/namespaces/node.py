@@ -15,8 +15,8 @@ from typing import IO
 
 import msgspec
 
-from heartbeat.config.engine import recorded_engine
-from ipc.directories import NodeDirectories
+from heartbeat.config.cluster_stack import recorded_engine
+from ipc.files.node_directories import NodeDirectories
 from lab.namespaces.lifeline import Lifeline
 from lab.namespaces.network import Bridge
 from lab.namespaces.root import HOME, RootPlan

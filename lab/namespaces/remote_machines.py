@@ -17,10 +17,10 @@ import signal
 from dataclasses import dataclass
 from pathlib import Path
 
-from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY
+from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S, LabError, Node
-from manage.actions.remote_machines import issue_for, provide_authority
+from manage.actions.remote_node_certificates import issue_for, provide_authority
 
 DAEMON = "remoted"
 LOG = "/var/log/pacekeeper/remoted.log"

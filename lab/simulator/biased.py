@@ -9,9 +9,9 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
+from heartbeat.tiebreak.arbiter_vote import ArbitersVote
 from heartbeat.tiebreak.messages import Ask
-from heartbeat.tiebreak.vote import ArbitersVote
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.replacing import replaced
 
 

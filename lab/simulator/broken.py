@@ -11,32 +11,32 @@ from contextlib import AbstractContextManager
 from msgspec.structs import replace
 
 import cib.patches.apply
-import cib.patches.input
+import cib.patches.user_supplied
 import crmd.dc.coordinator
 import pengine.worker
 from cib.replica import Effect, Replica
 from cib.replica_messages import Announce, Update
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.replication.history import HistoryPoint
-from cib.replication.parts import ConfigurationParts
 from cib.replication.persister import Persister, PersisterEffect
 from cib.requests import Request
 from cib.values.version import CibVersion
-from crmd.dc.fencing_orders import FencingRequests
+from crmd.dc.fencing_requests import FencingRequests
 from crmd.dc.join import JoinMember
 from crmd.dc.transition import Transition
 from crmd.member.accepted_dc import AcceptedDc
-from crmd.member.open_orders import ExecutorRequests
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
 from heartbeat.events import Persist
 from heartbeat.messages import Quorum
 from heartbeat.quorum.votes import QuorumCore
-from heartbeat.views.durable_promises import DurableStateTracker
-from ipc.units import Milliseconds
+from heartbeat.views.durable_state import DurableStateTracker
+from ipc.time_units import Milliseconds
 from lab.simulator.replacing import replaced
 from lrmd.executor import Executor
 from lrmd.messages import Finished
-from lrmd.order_checks import RequestGate
+from lrmd.stale_requests import RequestGate
 from pengine.graph import Action, Synapse
 
 
@@ -138,7 +138,7 @@ def patches_without_a_version_check() -> AbstractContextManager[None]:
 
     return replaced(
         (cib.patches.apply, "check_versions", check),
-        (cib.patches.input, "check_versions", check),
+        (cib.patches.user_supplied, "check_versions", check),
         (Replica, "_announced", announced),
     )
 

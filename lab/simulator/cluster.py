@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from crmd.events import Effect, Event, Scheduled
     from crmd.messages import ClientReply
-    from ipc.note import Note
+    from ipc.log.record import Note
     from lab.simulator.agents import AgentFault
     from lab.simulator.controller import ControllerProcess
     from lab.simulator.process import SimulatedProcess

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from cib.configuration import node_id
 from cib.replica import StoreEffect
-from cib.replication.apart import (
+from cib.replication.background_work import (
     BackgroundResult,
     BackgroundWork,
     Examine,
@@ -50,7 +50,7 @@ from crmd.events import (
 from crmd.recorded.connection_results import CONNECTION
 from crmd.states import State
 from heartbeat.messages import StillHere, StopReady, StopRequested
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.clients import MARK
 from lab.simulator.links import SimulatedLink

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from crmd.controller import Controller
-from crmd.dc.private_changes import PrivateChanges
+from crmd.dc.private_attribute_updates import PrivateChanges
 from crmd.member.election import Election
 from crmd.member.follower import Follower
 from crmd.peer_messages import (
@@ -34,7 +34,7 @@ from lrmd.messages import ResourceTable
 from stonith.messages import ResetYourself
 
 if TYPE_CHECKING:
-    from ipc.units import Milliseconds
+    from ipc.time_units import Milliseconds
     from lab.simulator.machine import SimulatedMachine
 
 _SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged, Dampened, OfRemote, ToRemote, TryToReach, Reached)

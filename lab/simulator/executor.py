@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.process import SimulatedProcess, SimulatedSocket

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 
 from lab.simulator.replacing import replaced
-from pengine.run.working import Cluster, Node, Resource
-from pengine.status import migration_history, section
+from pengine.status import migration_history, status_reader
+from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 
 def a_guest_is_only_where_it_was_seen() -> AbstractContextManager[None]:
@@ -20,7 +20,8 @@ def a_guest_is_only_where_it_was_seen() -> AbstractContextManager[None]:
         del failed
 
     return replaced(
-        (migration_history, "_add_target", add_target), (section, "settle_possible_arrivals", lambda _cluster: None)
+        (migration_history, "_add_target", add_target),
+        (status_reader, "settle_possible_arrivals", lambda _cluster: None),
     )
 
 

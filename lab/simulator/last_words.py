@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from heartbeat.crash_announcement_plan import EMPTYING_MS_MAX, FINAL_ANNOUNCEMENTS, HOLDS_MS, QUICK_MS, pauses_ms
 from heartbeat.daemon.orphaned_resources import POLL_MS
-from heartbeat.last_words_plan import EMPTYING_MS_MAX, FINAL_ANNOUNCEMENTS, HOLDS_MS, QUICK_MS, pauses_ms
 from heartbeat.packets import LastWord, Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
 from ipc.supervision import StopEverything
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.executor import ExecutorProcess
 
 if TYPE_CHECKING:

@@ -12,8 +12,8 @@ from heartbeat.events import (
     PromiseReset,
     RebootNode,
 )
-from heartbeat.layer import MessagingLayer
 from heartbeat.messages import Member
+from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
     EndHeartbeat,
@@ -22,9 +22,9 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 from lab.simulator.network import Stream
 from lab.simulator.supervisor import SimulatedSupervisor
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from heartbeat.supervision.events import StopNodeAsked
-from ipc.note import Note, render
+from ipc.log.record import Note, render
 from lab.simulator.agents import SimulatedResources
 from lab.simulator.controller import ControllerProcess
 from lab.simulator.disk import Disk

@@ -20,9 +20,9 @@ from heartbeat.packets import Heartbeat, LastWord
 from heartbeat.supervision.events import (
     ToController,
 )
-from heartbeat.tiebreak.evidence import Tiebreakers
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from heartbeat.timing import Timing
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.last_words import LastWords
 from lab.simulator.layer import LayerProcess
 from lab.simulator.promises.views import ViewWatch

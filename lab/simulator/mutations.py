@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 from lab.mutation import mutate_on_import
 from lab.simulator.scenario import COMBINED, OF_HISTORIES, ON_COROSYNC, SEEDS
 

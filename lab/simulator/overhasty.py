@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 
-from heartbeat.quorum.self_reset import ResetPromise
-from ipc.units import Milliseconds
+from heartbeat.quorum.watchdog_fencing import ResetPromise
+from ipc.time_units import Milliseconds
 from lab.simulator.replacing import replaced
-from stonith.own_resets import NotCertain, WatchdogFencing
+from stonith.watchdog_fencing import NotCertain, WatchdogFencing
 
 
 def others_take_over_before_the_watchdog_strikes() -> AbstractContextManager[None]:

@@ -28,9 +28,9 @@ from heartbeat.messages import (
     Welcome,
 )
 from heartbeat.supervision.events import ChildAttached, ProcessExited
-from heartbeat.views.departed import Departed
+from heartbeat.views.departed_nodes import Departed
 from ipc.supervision import ViewState
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.supervisor import SimulatedSupervisor
 
 if TYPE_CHECKING:

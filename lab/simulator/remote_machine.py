@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecutor
 from crmd.peer_messages import RemoteState
 from heartbeat.supervision.events import ChildAttached, ProcessExited
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.last_words import StopAllExecutor

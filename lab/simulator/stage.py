@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from crmd.events import Event, Scheduled
     from crmd.messages import ClientReply, ClientRequest, ClusterState
     from heartbeat.file_changes import FilesTaken, TakeFiles
-    from ipc.note import Note
+    from ipc.log.record import Note
     from lab.simulator.machine import SimulatedMachine
     from lab.simulator.process import SimulatedProcess
     from lrmd.executor import Executor

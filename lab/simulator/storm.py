@@ -16,7 +16,7 @@ from lab.simulator.hits import Hits
 from lab.simulator.scenario import Fault, configuration
 
 if TYPE_CHECKING:
-    from ipc.note import Note
+    from ipc.log.record import Note
     from lab.simulator.machine import SimulatedMachine
     from lab.simulator.process import SimulatedProcess
     from lab.simulator.scenario import Scenario

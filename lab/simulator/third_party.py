@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from heartbeat.tiebreak.messages import Ask
-    from ipc.units import Milliseconds
+    from ipc.time_units import Milliseconds
     from lab.simulator.cluster import SimulatedCluster
 
 ARBITER, ROUTER = "arbiter", "router"

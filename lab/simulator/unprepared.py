@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 
-import lrmd.as_started
 import lrmd.results
-import stonith.plan
+import lrmd.start_parameters
+import stonith.fencing_plan
 import stonith.topology
 from lab.simulator.agents import SimulatedResources
 from lab.simulator.replacing import replaced
-from lrmd.as_started import ExecutionStep
 from lrmd.events import AgentExited, AgentNotRun, StartParameters
+from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import OcfExit, Operation
-from lrmd.outcome import ExecutionOutcome
 from lrmd.running_agents import ProcessRun
+from lrmd.start_parameters import ExecutionStep
+from stonith.agent_metadata import FenceAgentMetadata
 from stonith.device import Device
-from stonith.metadata import FenceAgentMetadata
 
 
 def what_was_cut_off_is_let_in_again() -> AbstractContextManager[None]:
@@ -28,11 +28,11 @@ def what_was_cut_off_is_let_in_again() -> AbstractContextManager[None]:
 
     def sequence(
         devices: list[Device], action: str, _metadata: Mapping[str, FenceAgentMetadata]
-    ) -> stonith.plan.Alternative:
+    ) -> stonith.fencing_plan.Alternative:
         steps = ("off", "on") if action == "reboot" else (action,)
-        return tuple(stonith.plan.DeviceStep(device, step) for step in steps for device in devices)  # type: ignore[arg-type]
+        return tuple(stonith.fencing_plan.DeviceStep(device, step) for step in steps for device in devices)  # type: ignore[arg-type]
 
-    return replaced((stonith.plan, "_sequence", sequence))
+    return replaced((stonith.fencing_plan, "_sequence", sequence))
 
 
 def levels_know_nodes_by_exact_case() -> AbstractContextManager[None]:
@@ -46,7 +46,7 @@ def stops_speak_to_what_is_configured_now() -> AbstractContextManager[None]:
     def first_step(_operation: Operation, _started: StartParameters | None) -> ExecutionStep:
         return ExecutionStep.ORDERED
 
-    return replaced((lrmd.as_started, "first_step", first_step))
+    return replaced((lrmd.start_parameters, "first_step", first_step))
 
 
 def an_odd_exit_code_is_no_result() -> AbstractContextManager[None]:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable
 from hashlib import blake2b
 
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 BOOT_OFFSET_MS = 1_700_000_000_000
 """The offset of a correct wall clock from virtual time."""

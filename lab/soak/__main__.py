@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from heartbeat.config.engine import ENGINES
+from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.messages import Engine
 from lab.namespaces import containers, corosync
 from lab.namespaces.node import LabError

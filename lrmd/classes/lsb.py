@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from ipc.markup import escape_xml_text, quote_xml_attribute
+from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 from lrmd.classes.agent_class import (
     AgentNotFound,
     ImmediateResult,
@@ -14,8 +14,8 @@ from lrmd.classes.agent_class import (
     paths,
     read_text,
 )
-from lrmd.classes.handover import DESPITE_MASK, WITHOUT_REDIRECT, SystemdRedirect, detect_redirect, unit_of
 from lrmd.classes.systemd import GENERATED, SystemdClass
+from lrmd.classes.systemd_redirect import DESPITE_MASK, WITHOUT_REDIRECT, SystemdRedirect, detect_redirect, unit_of
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in
 

@@ -1,6 +1,6 @@
 """The stonith class: fence agents (`fence_*`) in PACEKEEPER_FENCE_DIRS, /usr/sbin or /sbin.
 
-Any other type is a legacy STONITH plugin (see `lrmd.classes.classic_plugins`).
+Any other type is a legacy STONITH plugin (see `lrmd.classes.legacy_stonith_plugins`).
 """
 
 from collections.abc import Iterator, Mapping
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from lrmd.agent_environment import device_input
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, executable, executables, is_name, paths
-from lrmd.classes.classic_plugins import ClassicPlugins
+from lrmd.classes.legacy_stonith_plugins import ClassicPlugins
 from lrmd.messages import AgentName, OcfExit, Operation
 
 FENCE_VARIABLE = "PACEKEEPER_FENCE_DIRS"
@@ -55,7 +55,7 @@ class StonithClass:
 # fence_watchdog is a pseudo-device that only lists the nodes that use watchdog fencing.
 #
 # There is no device to contact, so its operations are answered here. The fencer decides when a node has reset itself
-# (`stonith.own_resets`).
+# (`stonith.watchdog_fencing`).
 
 
 _WATCHDOG = "fence_watchdog"

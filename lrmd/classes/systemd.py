@@ -7,7 +7,7 @@ to systemd. `lrmd.systemd` runs their operations.
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from ipc.markup import escape_xml_text, quote_xml_attribute
+from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, entries, is_name, paths, read_text
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in

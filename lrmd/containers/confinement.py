@@ -10,8 +10,8 @@ import resource
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from lrmd.containers import call_filters
-from lrmd.containers.first_process import ContainerInit
+from lrmd.containers import seccomp
+from lrmd.containers.init_process import ContainerInit
 
 _SPACES = ("cgroup", "ipc", "uts", "net", "pid", "time", "mnt", "user")
 """The namespaces in order of entry. The user namespace is last, because it removes the right to enter the others."""
@@ -55,10 +55,10 @@ def confine_like(first: ContainerInit, filters: Sequence[bytes]) -> None:
     status = first.status()
     # Like the runtimes, install filters last if that needs no capability. They then need not allow the setup calls.
     is_last = status["NoNewPrivs"] == ["1"]
-    call_filters.install(() if is_last else filters)
+    seccomp.install(() if is_last else filters)
     _copy_credentials(status, last_capability)
     _control(_SET_DUMPABLE, 0)  # Prevent the container from tracing a child before its exec.
-    call_filters.install(filters if is_last else ())
+    seccomp.install(filters if is_last else ())
 
 
 def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:

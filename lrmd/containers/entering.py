@@ -17,13 +17,13 @@ from pathlib import Path
 from typing import NoReturn
 
 from ipc.bundle_mounts import HOSTS_AGENTS, USUAL_AGENTS
-from lrmd import warm_process
+from lrmd import python_agent_process
 from lrmd.agent_environment import EXIT_REASON_PREFIX, SYSTEM_PATH
-from lrmd.agent_requests import AgentCommand
-from lrmd.containers import call_filters, confinement, first_process, first_step
-from lrmd.containers.directory import ASK, TOOLS_INSIDE
-from lrmd.containers.first_process import ContainerInit, ContainerStateUnknown
+from lrmd.containers import agent_exec, confinement, init_process, seccomp
+from lrmd.containers.init_process import ContainerInit, ContainerStateUnknown
+from lrmd.containers.mounted_directory import ASK, TOOLS_INSIDE
 from lrmd.messages import OcfExit
+from lrmd.worker_protocol import AgentCommand
 
 _END_S = 1.0
 """How long to wait for a dying container to exit, so that the executor sees the exit before the result."""
@@ -59,13 +59,13 @@ class _ContainerRunner:
         self._worker = worker
         self._workers_group = os.getsid(0)
         os.setpgid(0, 0)
-        warm_process.close_all_but(worker.fileno())
-        warm_process.restore_signals()
+        python_agent_process.close_all_but(worker.fileno())
+        python_agent_process.restore_signals()
         self._first: ContainerInit | None = None
         self._environment: dict[str, str] = {}
         self._is_shielded = False
         self._interpreter = os.stat("/proc/self/exe")
-        self._calls_left = warm_process.CALLS
+        self._calls_left = python_agent_process.CALLS
         self._poller = select.poll()
         self._poller.register(worker, select.POLLIN)
 
@@ -73,10 +73,10 @@ class _ContainerRunner:
         """Wait for one call and run it. The result of the last call is reported as this process's exit status."""
         if any(descriptor != self._worker.fileno() for descriptor, _ in self._poller.poll()):
             self._worker.shutdown(socket.SHUT_RD)  # The container has exited. Still answer a call in transit.
-        _, descriptors = warm_process.receive(self._worker, 1)
+        _, descriptors = python_agent_process.receive(self._worker, 1)
         if not descriptors:
             os._exit(OcfExit.GENERIC)
-        wanted = warm_process.pass_gate(descriptors)
+        wanted = python_agent_process.pass_gate(descriptors)
         status = self._perform(wanted)
         self._calls_left -= 1
         if signal.SIGTERM in signal.sigpending():
@@ -93,7 +93,7 @@ class _ContainerRunner:
         container, directory, note, identity, agent, action = wanted.argv
         is_inside = self._first is not None
         try:
-            first = self._first = self._first or first_process.find(container, Path(note), wanted.environment)
+            first = self._first = self._first or init_process.find(container, Path(note), wanted.environment)
         except ContainerStateUnknown as error:
             _end(OcfExit.GENERIC, str(error))
         if first is not None:
@@ -101,7 +101,7 @@ class _ContainerRunner:
                 if not is_inside:
                     self._enter(first, Path(directory), Path(note), identity)
                 status = self._run(agent, action, wanted.environment)
-            except first_step.NotExecuted as error:
+            except agent_exec.NotExecuted as error:
                 if first.is_alive():
                     _end(error.exit_code, str(error))
             except OSError as error:
@@ -119,12 +119,12 @@ class _ContainerRunner:
         self._environment = _environment(first)
         with contextlib.suppress(FileNotFoundError):  # The container was started outside the cluster.
             os.chown(directory / ASK, *confinement.owner(first))
-        filters = call_filters.read_filters(first, note.with_name(f"{note.name}@filters"))
-        if not filters and call_filters.has_filters(first):
+        filters = seccomp.read_filters(first, note.with_name(f"{note.name}@filters"))
+        if not filters and seccomp.has_filters(first):
             # This process has no log, so the executor logs the warning. A full disk must not fail the operation.
             with contextlib.suppress(OSError):
-                call_filters.unfiltered_marker(note).write_text(first.identity)
-        self._is_shielded = first_step.is_shielded(first)
+                seccomp.unfiltered_marker(note).write_text(first.identity)
+        self._is_shielded = agent_exec.is_shielded(first)
         if not self._is_shielded:
             self._worker.close()
         if first.identity != identity:
@@ -139,7 +139,7 @@ class _ContainerRunner:
         roots = (each for each in (USUAL_AGENTS, HOSTS_AGENTS) if os.path.isfile(f"{each}/resource.d/{agent}"))
         if (root := next(roots, None)) is None:
             reason = f"neither the image nor the host has {USUAL_AGENTS}/resource.d/{agent}"
-            raise first_step.NotExecuted(OcfExit.NOT_INSTALLED, reason)
+            raise agent_exec.NotExecuted(OcfExit.NOT_INSTALLED, reason)
         environment = self._environment | {name: value for name, value in given.items() if name.startswith("OCF_")}
         environment["OCF_ROOT"] = root
         if os.path.isdir(TOOLS_INSIDE):
@@ -152,11 +152,11 @@ class _ContainerRunner:
         words = [f"{root}/resource.d/{agent}", action]
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # The agent gets it too and may need time to exit.
         if self._is_shielded:
-            return os.waitpid(first_step.spawn(words, environment), 0)[1]
+            return os.waitpid(agent_exec.spawn(words, environment), 0)[1]
         if (child := os.fork()) == 0:
             try:
-                first_step.exec_agent(words, environment, self._interpreter)
-            except first_step.NotExecuted as error:
+                agent_exec.exec_agent(words, environment, self._interpreter)
+            except agent_exec.NotExecuted as error:
                 _end(error.exit_code, str(error))
         return os.waitpid(child, 0)[1]
 

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from lrmd.containers.first_process import RUNTIMES
+from lrmd.containers.init_process import RUNTIMES
 
 _OPEN_TREE, _MOUNT_SETATTR = ctypes.c_long(428), ctypes.c_long(442)
 _AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _READ_ONLY = -100, 0x1000, 1, 1

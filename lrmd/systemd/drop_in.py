@@ -13,7 +13,7 @@ import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 BEFORE = (
     "pacekeeper-remoted.service"

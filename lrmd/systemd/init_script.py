@@ -10,9 +10,9 @@ import re
 import subprocess
 from pathlib import Path
 
-from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import read_text
-from lrmd.classes.handover import DESPITE_MASK, WITHOUT_REDIRECT
+from lrmd.classes.systemd_redirect import DESPITE_MASK, WITHOUT_REDIRECT
+from lrmd.exit_code_mapping import to_ocf
 from lrmd.systemd.states import ScriptStatus
 from ocf.agent import Exit
 

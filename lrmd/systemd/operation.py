@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn
 
-from lrmd.classes.handover import INIT_D
+from lrmd.classes.systemd_redirect import INIT_D
 from lrmd.systemd import drop_in, init_script, journal
 from lrmd.systemd.bus import BusUnavailable, Systemd, SystemdRefusal
 from lrmd.systemd.states import (

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
-from cib.tree.locations import node_locations
+from cib.tree.location_constraints import node_locations
 from cib.tree.xml import Element
+from manage.common.xml_result import XmlTag
 from manage.configuration.references import constraints_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.envelope import XmlTag
 
 
 class _Entry(Struct, frozen=True):

@@ -6,13 +6,13 @@ import time
 
 from crmd.client import ClientError
 from crmd.messages import DevicesQueried
-from crmd.recorded.fencing_link import device_query
+from crmd.recorded.fencer_adapter import device_query
 from ipc import exit_codes
-from ipc.units import Milliseconds, WallSeconds
+from ipc.time_units import Milliseconds, WallSeconds
 from lrmd.messages import AgentName, Operation, OperationStatus
 from manage.agents.agent_process import run_agent_locally
 from manage.backend import Backend
-from stonith.checkup import Checkup
+from stonith.device_check import Checkup
 from stonith.device_query import DeviceQuery, Question
 from stonith.events import AgentRan
 

@@ -9,7 +9,7 @@ from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from crmd.client import ClientError
 from ipc import exit_codes
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 from manage.actions.editing import ActionError, read_copy
 from manage.actions.nodes import change_attribute, node_element
 from manage.backend import Backend, BackendError

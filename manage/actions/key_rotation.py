@@ -12,7 +12,7 @@ from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import FilesChanged
 from heartbeat.config.authkeys import KEY_ID_MAX
-from heartbeat.crypto.key_box import new_secret, wrap_key
+from heartbeat.crypto.key_wrapping import new_secret, wrap_key
 from heartbeat.file_changes import AddKey, DropKeys, FileChange, KeyBox, Keys, SealWith
 from ipc import exit_codes
 

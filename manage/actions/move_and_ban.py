@@ -7,19 +7,19 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_classes import is_of_pacekeeper
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.move_constraints import ban, clear, parent_scope_notice, prefer
-from manage.actions.parameters import find_resource
-from manage.actions.waiting import OperationFailed, PendingActions, wait_until_idle
+from manage.actions.resource_parameters import find_resource
+from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.backend import Backend
+from manage.common.remedy import Remedy, remedy
 from manage.configuration.plan import destinations_of, interruptions, steps_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.remedy import Remedy, remedy
-from manage.simulation.explanation import remedies_for, text_lines
-from manage.status.activity import placed_on
-from pengine.explain.resource import explain
-from pengine.local_zone import process_zone
+from manage.simulation.placement_explanation import remedies_for, text_lines
+from manage.status.queries import placed_on
+from pengine.explain.resource_placement import explain
+from pengine.local_timezone import process_zone
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 

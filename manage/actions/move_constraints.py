@@ -13,11 +13,11 @@ from msgspec import Struct
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
 from manage.actions.editing import ActionError
-from manage.configuration.nesting import Nesting
+from manage.common.language_errors import did_you_mean
+from manage.common.remedy import Remedy, advise
+from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
-from manage.ground.remedy import Remedy, advise
 
 _PREFER, _BAN = "cli-prefer-", "cli-ban-"
 _DURATION = re.compile(r"P(?:(\d+)W)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$")

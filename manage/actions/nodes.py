@@ -14,9 +14,9 @@ from crmd.client import ClientError
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.backend import Backend, BackendError
+from manage.common.language_errors import did_you_mean
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
 
 Lifetime = Literal["forever", "reboot"]
 

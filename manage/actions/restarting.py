@@ -9,13 +9,19 @@ from msgspec import Struct
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.move_constraints import ban_for_restart, lift_ban
-from manage.actions.parameters import delete_parameter, find_resource, get_parameter, set_meta_of, set_parameter
-from manage.actions.roles import find_unmanaged
-from manage.actions.waiting import WAIT_LIMIT_MS, OperationFailed, PendingActions, wait_until_idle
+from manage.actions.resource_parameters import (
+    delete_parameter,
+    find_resource,
+    get_parameter,
+    set_meta_of,
+    set_parameter,
+)
+from manage.actions.resource_roles import find_unmanaged
+from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, PendingActions, wait_until_idle
 from manage.backend import Backend
-from manage.configuration.nesting import Nesting
+from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import active_nodes
+from manage.status.queries import active_nodes
 from manage.status.reader import read_status
 
 _META, _ROLE = "meta_attributes", "target-role"

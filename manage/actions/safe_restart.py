@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 
 from cib.tree.xml import children
 from manage.actions.editing import ActionError, edit
-from manage.actions.parameters import find_resource
-from manage.actions.roles import find_unmanaged
-from manage.actions.waiting import OperationFailed, PendingActions, wait_until_idle
+from manage.actions.resource_parameters import find_resource
+from manage.actions.resource_roles import find_unmanaged
+from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.backend import Backend
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy

@@ -1,6 +1,6 @@
 """Write, remove and compare secret parameter values, which are stored in files on each node instead of the CIB.
 
-The behaviour follows Pacemaker's cibsecret. `ipc.secret_files` defines the file locations.
+The behaviour follows Pacemaker's cibsecret. `ipc.access.secret_files` defines the file locations.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from typing import TypeVar
 from msgspec import Struct
 
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from ipc.modes import confine, make_directory
-from ipc.secret_files import NoSecret, read_secret, secret_path
-from manage.actions.other_nodes import NodeResult, command_error_text, is_local_node, run_on
-from manage.ground.failure import Failure
-from manage.ground.whole_files import write_atomically
+from ipc.access.secret_files import NoSecret, read_secret, secret_path
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import confine, make_directory
+from manage.actions.node_commands import NodeResult, command_error_text, is_local_node, run_on
+from manage.common.atomic_files import write_atomically
+from manage.common.failure import Failure
 
 _T = TypeVar("_T")
 _TIMEOUT_S = 30.0

@@ -9,7 +9,7 @@ from __future__ import annotations
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
 from manage.actions.editing import ActionError
-from manage.actions.parameters import delete_parameter, find_resource, set_parameter
+from manage.actions.resource_parameters import delete_parameter, find_resource, set_parameter
 from manage.configuration.working_copy import WorkingCopy
 
 _ALWAYS = ("start", "stop")

@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterator, Sequence
 from cib.configuration import cluster_options, voters
 from cib.document import Document
 from crmd.messages import NodeFiles
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
 from heartbeat.file_changes import WatchdogNow
 from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.common.remedy import advise
 from manage.configuration.fencing_check import unreached_nodes
-from manage.ground.failure import Failure
-from manage.ground.remedy import advise
 from manage.status.finding import RISK, UNSEEN, Finding
 from stonith.device import is_same_node
 

@@ -11,15 +11,15 @@ from functools import cache
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 from lrmd.agent_environment import exit_reason
-from lrmd.agents import AgentFinder
-from lrmd.class_codes import SCRIPTS, to_ocf
+from lrmd.agent_finder import AgentFinder
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
+from lrmd.exit_code_mapping import SCRIPTS, to_ocf
 from lrmd.messages import OcfExit, Operation, OperationStatus
 from lrmd.systemd.drop_in import PAST_THE_CLUSTER
-from ocf.program_output import read_until_exit
+from ocf.lib.program_output import read_until_exit
 
 _STATELESS_ACTIONS = ("meta-data", "metadata", "validate-all", "list")
 """Actions that need no state directory. The caller may lack permission to create one."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, children
 from manage.agents.metadata import read_metadata
+from manage.common.language_errors import LanguageError, did_you_mean
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
 
 BUILT_IN_TIMEOUT = "20s"
 """The timeout that applies if none is configured. Source: Pacemaker Explained, "Operation properties"."""

@@ -10,12 +10,12 @@ from functools import cache
 from typing import Protocol
 
 from cib.configuration import remote_nodes
-from cib.tree.name_values import values_of
+from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
 from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, interval_ms_or, parse_interval_ms
 from crmd.client import ClientError
-from crmd.recorded.fencing_link import SELF_FENCING
+from crmd.recorded.fencer_adapter import SELF_FENCING
 from ipc.agent_classes import WITH_PARAMETERS
 from manage.agents.metadata import (
     AgentMetadata,
@@ -25,12 +25,12 @@ from manage.agents.metadata import (
     read_metadata,
     standards,
 )
+from manage.common.language_errors import did_you_mean
 from manage.configuration.advised_timeouts import general_timeout
 from manage.configuration.sections import configuration_in
-from manage.configuration.units_check import UnitsCheck
+from manage.configuration.systemd_units_check import UnitsCheck
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
-from manage.language.agents import agent_text
+from manage.language.agent_names import agent_text
 
 _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
 """Fence device parameters that are meant for the cluster, not the agent."""

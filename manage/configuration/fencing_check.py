@@ -7,13 +7,13 @@ from collections.abc import Iterable
 from cib.configuration import cluster_options, fenceable_nodes, fencing_topology, nodes, remote_nodes, voters
 from cib.document import Document
 from cib.values.reports import Report
-from crmd.recorded.fencing_link import devices_of
-from manage.ground.errors import did_you_mean
+from crmd.recorded.fencer_adapter import devices_of
+from manage.common.language_errors import did_you_mean
 from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.events import DevicesChanged
-from stonith.hosts import configured_check, may_fence, parse_host_list, static_names
+from stonith.fencing_plan import device_sets
+from stonith.host_mapping import configured_check, may_fence, parse_host_list, static_names
 from stonith.parameter_warnings import parameter_warnings
-from stonith.plan import device_sets
 from stonith.topology import UnreadableLevel, levels_for, pattern_problem
 
 _NO_FENCING = (

@@ -7,15 +7,15 @@ from contextlib import contextmanager
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
-from manage.configuration.former_options import upgrade_legacy_options
-from manage.configuration.members import free_members
+from manage.common.language_errors import LanguageError
+from manage.configuration.comments import add_comments, copy_inner_comments, set_comments
+from manage.configuration.delete_objects import remove_object
+from manage.configuration.group_members import free_members
+from manage.configuration.legacy_options import upgrade_legacy_options
 from manage.configuration.object_order import arrange, as_shown, key_of, keys_of
 from manage.configuration.raw_xml import put_raw
-from manage.configuration.remarks import add_comments, copy_inner_comments, set_comments
-from manage.configuration.removing import remove_object
 from manage.configuration.sections import CONTAINERS, object_id
 from manage.configuration.working_copy import Loading, WorkingCopy, name_of
-from manage.ground.errors import LanguageError
 from manage.language.objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
 
 

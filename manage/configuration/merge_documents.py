@@ -10,10 +10,10 @@ from cib.document import Document
 from cib.patches.diff import Touched
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, tag_of, to_canonical, to_line
+from manage.configuration.comments import copy_comments_above
 from manage.configuration.object_order import arrange, keys_of
-from manage.configuration.remarks import copy_comments_above
 from manage.configuration.sections import RESOURCES, configuration_in, section_for
-from manage.configuration.three_way import ConflictingEdits, MergeSide, merge_three_way
+from manage.configuration.three_way_merge import ConflictingEdits, MergeSide, merge_three_way
 from manage.configuration.working_copy import WorkingCopy
 
 Key = tuple[str, str, str]

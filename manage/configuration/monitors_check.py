@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.document import Document
-from cib.tree.name_values import values_of
+from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element
 from cib.values.reports import Report
 from cib.values.scalars import interval_ms_or, is_false

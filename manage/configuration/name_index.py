@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cib.grammar.integrity import REFERENCE_ATTRIBUTES
 from cib.tree.elements import AttributesChanged, JournalEntry, Tree
 from cib.tree.xml import REFERENCES, Element, descendants, parent_of, tag_of
+from cib.validation.integrity import REFERENCE_ATTRIBUTES
 from manage.configuration.sections import CONTAINERS, RESOURCES, configuration_in, is_object, object_id
 
 _Key = tuple[str, str]

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, parent_of, tag_of
-from manage.configuration.remarks import comments_above
+from manage.configuration.comments import comments_above
 from manage.configuration.sections import RESOURCES, configuration_in, kind_of, object_id, show_rank
 
 Key = tuple[str, str, str]

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import time
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_classes import is_of_pacekeeper
 from cib.document import Document
-from manage.simulation.explanation import explain
-from manage.simulation.plans import PlannedStep, planned_steps
-from manage.simulation.standstill import InactiveReason, explain_inactive
-from manage.simulation.summary import TransitionSummary, summarize
-from manage.simulation.text import TextWriter
-from pengine.explain import resource as engine
-from pengine.explain.values import PartView
+from manage.simulation.inactive_resources import InactiveReason, explain_inactive
+from manage.simulation.placement_explanation import explain
+from manage.simulation.text_output import TextWriter
+from manage.simulation.transition_steps import PlannedStep, planned_steps
+from manage.simulation.transition_summary import TransitionSummary, summarize
+from pengine.explain import resource_placement as engine
+from pengine.explain.explanation_types import PartView
 from pengine.graph import Action
-from pengine.local_zone import process_zone
+from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
 

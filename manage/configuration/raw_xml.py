@@ -5,13 +5,13 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from cib.catalogue.objects import DEFAULTS, OBJECTS
+from cib.catalogue.object_kinds import DEFAULTS, OBJECTS
 from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
+from manage.common.language_errors import LanguageError, did_you_mean
 from manage.configuration.sections import RESOURCES, kind_with_article, section_for
-from manage.ground.errors import LanguageError, did_you_mean
 from manage.language.objects import RawXml
-from manage.language.read import NotExpressible
-from manage.language.translation import read
+from manage.language.xml_conversion import read
+from manage.language.xml_reading import NotExpressible
 
 if TYPE_CHECKING:
     from manage.configuration.working_copy import WorkingCopy

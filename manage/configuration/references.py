@@ -6,12 +6,12 @@ import re
 
 from msgspec import Struct
 
-from cib.catalogue.objects import CONSTRAINTS, OBJECTS
-from cib.grammar.integrity import REFERENCE_ATTRIBUTES
+from cib.catalogue.object_kinds import CONSTRAINTS, OBJECTS
 from cib.tree.elements import Tree
 from cib.tree.xml import REFERENCES, Element, children, descendants, new_element, parent_of, tag_of
-from cib.values.posix_pattern import posix_pattern
-from cib.values.posix_syntax import PatternError
+from cib.validation.integrity import REFERENCE_ATTRIBUTES
+from cib.values.regex_matcher import posix_pattern
+from cib.values.regex_parser import PatternError
 from manage.configuration.sections import configuration_in
 
 PERMISSIONS = ("acl_permission", "read", "write", "deny")

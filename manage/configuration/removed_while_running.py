@@ -13,8 +13,8 @@ from cib.tree.xml import Element
 from cib.values.attribute_names import base_name
 from manage.configuration.plan import summary_of
 from manage.configuration.sections import primitives
-from manage.simulation.summary import TransitionSummary
-from manage.status.activity import active_among
+from manage.simulation.transition_summary import TransitionSummary
+from manage.status.queries import active_among
 from manage.status.reader import read_status
 
 

@@ -6,13 +6,13 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from cib.values.reports import Report
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 from manage.backend import Backend
-from manage.configuration.addresses_check import check_addresses
 from manage.configuration.agents_check import AgentSource, as_warnings, check_agents
-from manage.configuration.images_check import check_images
+from manage.configuration.bundle_image_check import check_images
 from manage.configuration.monitors_check import check_monitors
 from manage.configuration.sections import configuration_in, primitives
+from manage.configuration.virtual_ip_check import check_addresses
 from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cib.catalogue.objects import DEFAULTS, OBJECTS, section_of
+from cib.catalogue.object_kinds import DEFAULTS, OBJECTS, section_of
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, descendants, new_element, parent_of, tag_of
 

@@ -14,17 +14,17 @@ from cib.tree.xml import (
     to_text,
     without_status,
 )
+from manage.common.language_errors import LanguageError, did_you_mean
+from manage.configuration.comments import comment_lines, comment_lines_above
 from manage.configuration.object_order import as_shown
 from manage.configuration.references import refers_to
-from manage.configuration.remarks import comment_lines, comment_lines_above
 from manage.configuration.sections import configuration_in, kind_of, object_id, objects_of, outermost, section_for
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
 from manage.language.objects import RawXml
-from manage.language.read import NotExpressible
 from manage.language.secret_values import PATTERNS, without_secrets
-from manage.language.translation import read, write
 from manage.language.write import PLAIN, Style, Writer
+from manage.language.xml_conversion import read, write
+from manage.language.xml_reading import NotExpressible
 
 
 def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:

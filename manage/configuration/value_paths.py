@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Protocol
 
 from cib.tree.xml import Element, children, descendants
+from manage.common.language_errors import LanguageError, did_you_mean
 from manage.configuration.sections import object_id
-from manage.ground.errors import LanguageError, did_you_mean
 
 
 class HasNames(Protocol):

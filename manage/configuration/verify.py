@@ -8,17 +8,17 @@ from cib.checks import check
 from cib.document import Document
 from cib.errors import ParseError
 from cib.schema import validate
-from cib.tree.places import located
+from cib.tree.source_positions import located
 from cib.tree.xml import Element, find_by_id, tag_of
 from cib.values.reports import Report, Severity
 from cib.values.scalars import INFINITY, is_false, score_or
 from ipc.version import NAME
+from manage.configuration.attribute_precedence import check_overridden
+from manage.configuration.corosync_dependents import corosync_dependent_service
 from manage.configuration.fencing_check import check_fencing
 from manage.configuration.migration_check import check_migration
-from manage.configuration.nesting import Nesting
-from manage.configuration.on_corosync import corosync_dependent_service
-from manage.configuration.precedence import check_overridden
 from manage.configuration.references import constraints_of, matches, references_of, tag_and_template_members
+from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import kind_with_article
 
 

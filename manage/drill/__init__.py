@@ -2,13 +2,13 @@
 
 | Module | Purpose |
 |---|---|
-| `rehearsal` | runs the scheduler after a simulated node loss until the cluster is stable |
+| `failover_simulation` | runs the scheduler after a simulated node loss until the cluster is stable |
 | `evidence` | collects past starts, fencing tests, link states and replication states |
-| `votes` | computes whether the surviving nodes have quorum |
+| `quorum` | computes whether the surviving nodes have quorum |
 | `durations` | estimates the time for failure detection, fencing and operations |
 | `forecast` | combines these into one prediction per failure scenario |
 | `advice` | provides the advice for scenarios with problems |
 | `text` | formats the predictions |
-| `worsening` | finds regressions since the last nightly drill, and their causes |
+| `regressions` | finds regressions since the last nightly drill, and their causes |
 | `random_drill`, `random_messages`, `random_text` | inject random faults in a separate simulator process |
 """

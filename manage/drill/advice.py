@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from manage.ground.remedy import Remedy, advise
+from manage.common.remedy import Remedy, advise
 
 REPAIR_DEVICE = advise("Repair the fencing device and test it again", "crm cluster fence-test")
 SECOND_DEVICE = advise("Add a second fencing device as the next level of the fencing topology")

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 
 from cib.values.attribute_names import base_name
 from cib.values.scalars import interval_ms_or, leading_integer
-from crmd.incidents.starts import Timed, newest
-from crmd.recorded.orders import meta
+from crmd.incidents.operation_timings import Timed, newest
+from crmd.recorded.graph_actions import meta
 from crmd.remote_messages import emptied_ms, silence_ms
 from manage.configuration.fencing_check import single_devices
 from manage.drill.evidence import Evidence
-from manage.drill.rehearsal import is_fencing
+from manage.drill.failover_simulation import is_fencing
 from pengine.graph import RSC_OP, Action
 from stonith.device import Device, is_same_node
 from stonith.events import DevicesChanged

@@ -17,21 +17,21 @@ from cib.errors import CibError
 from cib.values.attribute_names import base_name
 from cib.values.scalars import leading_integer
 from crmd.client import Client, ClientError, names_server
-from crmd.incidents.files import ONLY_STARTS, NodeIncidents
-from crmd.incidents.starts import TASKS, Starts, Timed
+from crmd.incidents.operation_timings import TASKS, Starts, Timed
+from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
 from crmd.messages import FencingChecked
 from heartbeat.config.corosync_conf import BadConf, parse
 from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync import library, ring_files
+from heartbeat.corosync import config_files, library_bindings
 from heartbeat.messages import Status
-from ipc.directories import NodeDirectories, other_corosync_conf
-from manage.actions.other_nodes import PARALLEL_NODES_MAX
+from ipc.files.node_directories import NodeDirectories, other_corosync_conf
+from manage.actions.node_commands import PARALLEL_NODES_MAX
 from manage.backend import Backend
-from manage.drill.votes import Votes, corosync_votes
+from manage.drill.quorum import Votes, corosync_votes
 from manage.history.incidents import decode_incidents
-from manage.replication.readings import query_instances
+from manage.replication.collection import query_instances
 from manage.replication.replicas import Reading
-from manage.status.live_parts import fencing_views
+from manage.status.controller_status import fencing_views
 from manage.status.model import FencingView
 
 
@@ -109,22 +109,22 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
     if status is None:
         return evidence
     try:
-        conf = parse(ring_files.read_conf(other_corosync_conf() or ring_files.CONF))
+        conf = parse(config_files.read_conf(other_corosync_conf() or config_files.CONF))
         votes = corosync_votes(conf, status.node_ids)
     except (OSError, BadConf):
         return evidence
     arbiter = conf.get("quorum.device.net.host", "of Corosync") if votes.device else ""
     evidence = replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
     try:
-        counted = library.call_with_timeout(_query_votes)
-    except library.CorosyncError:  # Corosync accepts only root and the users that its configuration allows.
+        counted = library_bindings.call_with_timeout(_query_votes)
+    except library_bindings.CorosyncError:  # Corosync accepts only root and the users that its configuration allows.
         return evidence
-    is_silent = bool(votes.device) and library.VoteFlag.QDEVICE_CAST_VOTE not in counted.flags
+    is_silent = bool(votes.device) and library_bindings.VoteFlag.QDEVICE_CAST_VOTE not in counted.flags
     return replace(evidence, votes=replace(votes, expected=counted.expected), is_arbiter_silent=is_silent)
 
 
-def _query_votes() -> library.Votes:
-    with library.Votequorum() as votequorum:
+def _query_votes() -> library_bindings.Votes:
+    with library_bindings.Votequorum() as votequorum:
         return votequorum.votes()
 
 

@@ -13,37 +13,37 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_classes import is_of_pacekeeper
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.errors import CibError
 from cib.values.scalars import node_name_key
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
+from manage.common.failure import Failure
+from manage.common.remedy import Remedy, advise
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.drill import advice
 from manage.drill.durations import Durations
 from manage.drill.evidence import Evidence, operations_in_status
-from manage.drill.rehearsal import (
+from manage.drill.failover_simulation import (
     ACTIVATING,
     FailoverSimulation,
     SimulatedOperation,
     SimulationResult,
     merge_partitions,
 )
-from manage.drill.votes import TWO_NODES, Votes
-from manage.ground.failure import Failure
-from manage.ground.remedy import Remedy, advise
+from manage.drill.quorum import TWO_NODES, Votes
 from manage.replication.instances import running_instances
 from manage.replication.replicas import Sync, judge_replicas
-from manage.simulation.explanation import describe_causes, remedies_for
+from manage.simulation.placement_explanation import describe_causes, remedies_for
 from manage.status.finding import RISK, WELL, WRONG
-from pengine.collector import paused_gc
-from pengine.explain.resource import NothingToExplain, explain
-from pengine.explain.service_values import ServicePart
-from pengine.explain.values import PartView, Reason
-from pengine.local_zone import process_zone
+from pengine.explain.explanation_types import PartView, Reason
+from pengine.explain.resource_placement import NothingToExplain, explain
+from pengine.explain.service_types import ServicePart
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
 from pengine.unpack import unpack
-from stonith.coverage import nodes_without_fencing
+from stonith.device_coverage import nodes_without_fencing
 
 PAIRS_UP_TO = 8
 """The largest cluster for which pairs of nodes are simulated by default. 32 nodes have 496 pairs."""

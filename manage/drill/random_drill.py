@@ -14,9 +14,9 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from ipc.module_command import module_command
+from manage.common.failure import Failure
 from manage.drill.evidence import Evidence
 from manage.drill.random_messages import KINDS, Answer, Finding, Model, Played, Request, Unplayable
-from manage.ground.failure import Failure
 
 PROGRAM = "lab.drill"
 SEEDS = 1_000_000

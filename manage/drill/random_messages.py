@@ -10,7 +10,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from crmd.incidents.starts import Timed
+from crmd.incidents.operation_timings import Timed
 
 Kind = Literal["twice", "both fenced", "down", "unnoticed", "restless", "timeout", "order", "restart", "defect"]
 KINDS: tuple[Kind, ...] = (

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from manage.common.durations import human_duration
 from manage.drill.forecast import abbreviated_list
 from manage.drill.random_drill import FindingGroup, Tally
 from manage.drill.random_messages import Event, Played
-from manage.ground.durations import human_duration
 
 CHAIN_MAX = 24
 _BEGINNING = 8

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
+from manage.common.durations import human_duration
 from manage.drill.forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
-from manage.ground.durations import human_duration
 from manage.replication.replicas import Sync
 from manage.status.finding import WELL
 

@@ -15,17 +15,17 @@ import msgspec
 from msgspec.structs import replace
 
 from crmd.client import Client, ClientError
-from crmd.incidents.files import DIRECTORY, IncidentFiles, NodeIncidents
 from crmd.incidents.records import Incident, Outage, merged
+from crmd.incidents.storage import DIRECTORY, IncidentFiles, NodeIncidents
 from crmd.incidents.wording import describe
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.actions.other_nodes import PARALLEL_NODES_MAX
-from manage.ground.durations import human_duration
-from manage.ground.failure import Failure
+from ipc.transport.safe_decoding import from_json
+from manage.actions.node_commands import PARALLEL_NODES_MAX
+from manage.common.durations import human_duration
+from manage.common.failure import Failure
 from manage.history.source import INCIDENTS, HistorySource, NodeLogs
-from manage.history.transition_words import listed
-from pengine.causes.occurrence import Code
+from manage.history.transition_summary import listed
+from pengine.causes.incident_events import Code
 
 
 class Incidents(msgspec.Struct, frozen=True):

@@ -1,7 +1,7 @@
 """Parses the timestamp, level, message and fields of a log line.
 
-The supported formats are those of the cluster daemons (`ipc.note`), of resource agents (a tag, then the time), and of
-syslog with a traditional or ISO timestamp. A line without a timestamp continues the previous line.
+The supported formats are those of the cluster daemons (`ipc.log.record`), of resource agents (a tag, then the time),
+and of syslog with a traditional or ISO timestamp. A line without a timestamp continues the previous line.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Literal
 from msgspec import Struct, field
 
 from cib.values.dates import fixed_zone
-from ipc.digits import is_number
+from ipc.text.integers import is_number
 from manage.history.legacy_log import with_legacy_fields
-from manage.history.times import MONTHS
+from manage.history.time_formats import MONTHS
 
 Level = Literal["debug", "info", "notice", "warning", "error", "critical"]
 
@@ -134,7 +134,7 @@ def read_entry(at: float, node: str, line: str) -> LogEntry:
 
 
 def _split_fields(said: str) -> tuple[str, str, dict[str, str]]:
-    """Split a message that `ipc.note` rendered into its text, event name and fields."""
+    """Split a message that `ipc.log.record` rendered into its text, event name and fields."""
     place = len(said)
     for _ in range(_TAILS_TRIED):
         place = said.rfind(" [", 0, place)

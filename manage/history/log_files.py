@@ -10,7 +10,7 @@ from datetime import tzinfo
 from pathlib import Path
 from typing import IO
 
-from manage.ground.packing import is_packed, open_unpacked
+from manage.common.compression import is_packed, open_unpacked
 from manage.history.log_entry import LogEntry, TimestampParser, read_entry
 from manage.history.log_lines import check_encoding, read_lines, skip_line
 

@@ -13,11 +13,11 @@ from typing import IO
 
 from msgspec import Struct
 
-from manage.ground.packing import is_packed, open_unpacked
-from manage.history.kept_file import StoredFile
+from manage.common.compression import is_packed, open_unpacked
 from manage.history.log_entry import LogEntry, TimestampParser, read_entry
 from manage.history.log_files import DISORDER_S, FOLLOWING_MAX, offset_before, read_period
 from manage.history.log_lines import check_encoding, read_lines, skip_line
+from manage.history.stored_file import StoredFile
 
 WINDOW_BYTES = 16 << 20
 """The maximum amount of log data that is read for one page."""

@@ -22,10 +22,10 @@ from msgspec import Struct
 
 from heartbeat.config.ha_cf import read_ha_cf
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
-from manage.ground.working_directory import WorkingDirectory, remove_abandoned
-from pengine.local_zone import local_zone, process_zone
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure
+from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
+from pengine.local_timezone import local_zone, process_zone
 
 LIVE = "live"
 LOG_NAMES = ("ha-log.txt", "ha-log", "pacemaker.log", "journal.log", "messages")

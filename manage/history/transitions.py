@@ -6,12 +6,12 @@ from collections.abc import Iterable
 
 from msgspec import Struct, field
 
-from ipc.digits import is_number
-from manage.ground.durations import human_duration
-from manage.ground.packing import plain_name
-from manage.history.kept_inputs import SavedInput
+from ipc.text.integers import is_number
+from manage.common.compression import plain_name
+from manage.common.durations import human_duration
 from manage.history.log_entry import LogEntry
-from manage.history.transition_words import FAILURES, NAMED_MAX, TransitionActions
+from manage.history.scheduler_inputs import SavedInput
+from manage.history.transition_summary import FAILURES, NAMED_MAX, TransitionActions
 
 
 class LoggedRun(Struct):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from functools import cache
 
-from manage.ground.errors import did_you_mean
+from manage.common.language_errors import did_you_mean
 from manage.language.objects import Permission
 
 SHORTCUTS: dict[str, tuple[str, str]] = {
@@ -44,7 +44,7 @@ class InvalidPermission(ValueError):
 
 
 def permission_from_words(access: str, words: list[str], description: str, identifier: str) -> list[Permission]:
-    """Parse the permissions of one `read`, `write` or `deny` clause. Raises `InvalidPermission`.
+    """Parse the permissions of one `xml_reading`, `write` or `deny` clause. Raises `InvalidPermission`.
 
     An attribute applies to the preceding type.
     """

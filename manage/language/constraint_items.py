@@ -6,7 +6,7 @@ import re
 
 from msgspec import Struct
 
-from manage.ground.errors import did_you_mean
+from manage.common.language_errors import did_you_mean
 from manage.language.objects import ConstraintMember, ResourceSet
 from manage.language.syntax_tree import SyntaxTree, Token
 

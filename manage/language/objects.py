@@ -1,6 +1,6 @@
 """Typed representations of parsed configuration lines. Values keep their original spelling.
 
-An empty `id` on a set, rule or operation means that the line gave none. `build` then generates one.
+An empty `id` on a set, rule or operation means that the line gave none. `xml_building` then generates one.
 """
 
 from __future__ import annotations

@@ -8,17 +8,17 @@ from functools import cache
 from msgspec import Struct
 
 from cib.tree.xml import MalformedXml, parse_xml
-from manage.ground.errors import LanguageError, did_you_mean
+from manage.common.language_errors import LanguageError, did_you_mean
 from manage.language import terminals
 from manage.language.constraint_items import TransformError
-from manage.language.grammar_tables import kept_in, load_tables
 from manage.language.keywords import KEYWORD_ALIASES, KEYWORDS, OBJECT_WORDS
+from manage.language.lalr_parser import END, Parser, Tables, UnexpectedWord
 from manage.language.objects import ConfigurationObject, RawXml
-from manage.language.parser import END, Parser, Tables, UnexpectedWord
-from manage.language.pasted import line_start_hint, starts_foreign_comment, typographic_quote
+from manage.language.parser_table_cache import kept_in, load_tables
+from manage.language.paste_errors import line_start_hint, starts_foreign_comment, typographic_quote
 from manage.language.syntax_tree import Token
-from manage.language.translation import to_object
-from manage.language.words import UnbalancedQuote, Word, split_words
+from manage.language.word_splitting import UnbalancedQuote, Word, split_words
+from manage.language.xml_conversion import to_object
 
 
 @cache

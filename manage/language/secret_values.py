@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, clone, descendants
-from ipc.secret_text import MASK, PATTERNS, is_masked, is_secret, masked_text
+from ipc.access.secret_masking import MASK, PATTERNS, is_masked, is_secret, masked_text
 
 __all__ = ["MASK", "PATTERNS", "is_masked", "is_secret", "masked_text", "shown", "without_secrets"]
 

@@ -8,7 +8,7 @@ from lark import Lark, Token
 from lark.lexer import Lexer
 from lark.parsers.lalr_analysis import Shift
 
-from manage.language.parser import Rule, Tables
+from manage.language.lalr_parser import Rule, Tables
 
 
 def make_tables(grammar: str, starts: tuple[str, ...]) -> Tables:

@@ -4,6 +4,6 @@
 |---|---|
 | `instances` | lists the running instances of promotable clones and bundles |
 | `redis` | queries a Redis instance on this host |
-| `readings` | has the host of each Redis instance run that query |
+| `collection` | has the host of each Redis instance run that query |
 | `replicas` | decides from this evidence whether each instance is in sync (pure) |
 """

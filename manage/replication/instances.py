@@ -8,9 +8,9 @@ from msgspec import Struct
 
 from cib.values.attribute_names import promotion_score_name
 from cib.values.scalars import score_or
-from pengine.run.working import Cluster, Node, Resource
+from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.status.digest_check import current_parameters
-from pengine.vocabulary import PRIMITIVE, PROMOTED
+from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 REDIS, DRBD = "redis", "drbd"
 

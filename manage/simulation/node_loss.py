@@ -7,17 +7,17 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from cib.catalogue.runners import is_of_pacekeeper
-from manage.simulation.document import read_document
-from manage.simulation.injection import inject
-from manage.simulation.modifications import FAILING, Injections, NodeModified, ResultInjected
-from manage.simulation.plans import plan
-from manage.simulation.summary import ResourceChange, TransitionSummary, summarize
-from pengine.local_zone import process_zone
-from pengine.run.working import Cluster
+from cib.catalogue.supported_classes import is_of_pacekeeper
+from manage.simulation.event_injection import inject
+from manage.simulation.injected_events import FAILING, Injections, NodeModified, ResultInjected
+from manage.simulation.input_cib import read_document
+from manage.simulation.transition_steps import plan
+from manage.simulation.transition_summary import ResourceChange, TransitionSummary, summarize
+from pengine.local_timezone import process_zone
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 
 
 class Loss(Struct, frozen=True):

@@ -7,11 +7,11 @@ import os
 import time
 
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.packing import read_file
-from manage.simulation.document import read_document
-from pengine.collector import paused_gc
-from pengine.local_zone import process_zone
+from manage.common.compression import read_file
+from manage.common.failure import Failure
+from manage.simulation.input_cib import read_document
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph

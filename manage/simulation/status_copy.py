@@ -4,23 +4,23 @@ from __future__ import annotations
 
 import time
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_classes import is_of_pacekeeper
 from cib.tree.xml import Element, children, clone, to_line
-from manage.simulation.document import read_document
-from manage.simulation.injection import inject
-from manage.simulation.modifications import Injections
+from manage.simulation.event_injection import inject
+from manage.simulation.injected_events import Injections
+from manage.simulation.input_cib import read_document
 from manage.simulation.node_loss import node_loss_injections
-from manage.simulation.plans import PlannedStep, planned_steps
-from manage.simulation.status_document import write_changes
-from manage.simulation.summary import summarize
-from pengine.collector import paused_gc
-from pengine.local_zone import process_zone
-from pengine.run.working import Cluster
+from manage.simulation.status_updates import write_changes
+from manage.simulation.transition_steps import PlannedStep, planned_steps
+from manage.simulation.transition_summary import summarize
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
 from pengine.scheduler import decide
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 
 
 class StatusCopy:

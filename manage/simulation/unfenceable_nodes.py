@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.configuration import cluster_options, fenceable_nodes, voters
 from cib.document import Document
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
 from manage.configuration.fencing_check import unreached_nodes
 
 

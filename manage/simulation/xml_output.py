@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from cib.values.scalars import format_score
-from manage.ground.envelope import XmlTag
-from manage.simulation.details import Details
-from manage.simulation.modifications import Injections, Modification, NodeModified, ResultInjected, TicketModified
-from manage.simulation.summary import ResourceChange, TransitionSummary
+from manage.common.xml_result import XmlTag
+from manage.simulation.injected_events import Injections, Modification, NodeModified, ResultInjected, TicketModified
+from manage.simulation.status_details import Details
+from manage.simulation.transition_summary import ResourceChange, TransitionSummary
 from manage.status.model import ClusterStatus
-from pengine.run.printed_text import CapacityUse, FreeCapacity
-from pengine.run.score_rows import lines_of
-from pengine.run.working import Cluster
 from pengine.simulation.events import (
     AttributeWritten,
     ClusterActionDone,
@@ -19,6 +16,9 @@ from pengine.simulation.events import (
     PseudoActionDone,
     ResourceActionDone,
 )
+from pengine.working_set.cluster_model import Cluster
+from pengine.working_set.score_snapshots import lines_of
+from pengine.working_set.simulation_output import CapacityUse, FreeCapacity
 
 
 class XmlWriter:

@@ -10,7 +10,7 @@ import msgspec
 from crmd.client import Client, ClientError
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
 from ipc import exit_codes
-from ipc.decoding import from_json
+from ipc.transport.safe_decoding import from_json
 from manage.status.finding import UNSEEN, Finding
 
 NO_DC = "there is no DC"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from manage.ground.durations import human_duration
-from manage.ground.remedy import Remedy, advise
+from manage.common.durations import human_duration
+from manage.common.remedy import Remedy, advise
 from manage.status.model import ClusterStatus, FailureView
 from manage.status.operation_text import failure_line
 

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from manage.ground.durations import human_duration
-from manage.ground.remedy import Remedy
-from manage.status.service_words import clock
-from pengine.local_zone import process_zone
+from manage.common.durations import human_duration
+from manage.common.remedy import Remedy
+from manage.status.service_text import clock
+from pengine.local_timezone import process_zone
 
 WRONG, RISK, UNSEEN, WELL = "wrong", "risk", "?", "well"
 """The check failed, warns, was not run, or passed."""
@@ -41,7 +41,7 @@ class Finding(Struct, frozen=True):
     well_at: int = 0
     """The time of the oldest monitor result that a passed check relies on, or 0."""
     deed: str = ""
-    """The configuration change that caused the finding, as `change_words` names it, if any."""
+    """The configuration change that caused the finding, as `change_labels` names it, if any."""
     code: str = ""
     """A stable identifier of the form CHECK.RESULT, such as `nodes.standby`."""
     summary: str = ""

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from cib.values.reports import Report
 from manage.actions.move_constraints import MoveConstraint
-from manage.ground.remedy import Remedy, advise
-from manage.simulation.standstill import PLANNED, InactiveReason
+from manage.common.remedy import Remedy, advise
+from manage.simulation.inactive_resources import PLANNED, InactiveReason
 from manage.status.checks import by_severity
 from manage.status.fencing_attempts import Attempts, failed_attempts
 from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
@@ -26,10 +26,10 @@ from manage.status.node_findings import (
     about_quorum,
     cut_off_nodes,
 )
-from manage.status.not_running import StoppedResources, listed, stopped_by_cause
 from manage.status.notice_findings import about_notices
 from manage.status.resource_findings import about_failures, about_monitors, about_resources
 from manage.status.service_findings import about_services, about_troubled, exclude_recovering
+from manage.status.stopped_resources import StoppedResources, listed, stopped_by_cause
 
 ALL_RUN, FENCED = "all enabled resources are running", "fencing is enabled"
 _PASSED = {

@@ -6,9 +6,9 @@ from enum import StrEnum
 
 from msgspec import Struct, field
 
-from ipc.notice import Notices
-from manage.status.result_words import status_text
-from pengine.explain.service_values import Service
+from ipc.status_notices import Notices
+from manage.status.result_codes import status_text
+from pengine.explain.service_types import Service
 from stonith.messages import FencingState
 
 UNKNOWN = "unknown"
@@ -370,4 +370,4 @@ class ClusterStatus(Struct):
     topics: Notices = field(default_factory=dict)
     """The topics of `advice`. A DC of an older version sends none."""
     services: list[Service] = field(default_factory=list)
-    """The state of each service. Empty unless requested (see `manage.status.served`)."""
+    """The state of each service. Empty unless requested (see `manage.status.service_status`)."""

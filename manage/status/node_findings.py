@@ -6,13 +6,13 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from manage.ground.durations import human_duration
-from manage.ground.remedy import Remedy, advise
-from manage.status.change_words import label_for_enabling
+from manage.common.durations import human_duration
+from manage.common.remedy import Remedy, advise
+from manage.status.change_labels import label_for_enabling
 from manage.status.fencing_attempts import Attempts
 from manage.status.finding import REMEMBERED_S, RISK, UNSEEN, WRONG, Finding
 from manage.status.model import ClusterStatus, FencingView, NodeView
-from manage.status.not_running import StoppedResources, failure_cause, listed, newest_failure
+from manage.status.stopped_resources import StoppedResources, failure_cause, listed, newest_failure
 
 END_MAINTENANCE = advise("When the work is finished, end maintenance mode", "crm maintenance off")
 SHOW_MEMBERSHIP = advise("Check which nodes and links are up", "heartbeat status")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from ipc.notice import Topic
+from ipc.status_notices import Topic
 from manage.status.finding import RISK, Finding
 from manage.status.model import ClusterStatus
-from manage.status.not_running import StoppedResources
+from manage.status.stopped_resources import StoppedResources
 
 _COVERED_BY = {
     "no-quorum": {"quorum.lost", "quorum.partitioned"},

@@ -9,14 +9,15 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_classes import is_of_pacekeeper
 from cib.document import Document
 from cib.values.attribute_names import base_name
-from cib.values.element import Element
+from cib.values.element_protocol import Element
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import MINUS_INFINITY, add_scores, interval_ms_or, leading_integer, score_or
-from ipc.digits import is_number
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
+from ipc.text.integers import is_number
+from manage.status.history_selection import notable_histories
 from manage.status.model import (
     UNKNOWN,
     AttributeView,
@@ -32,27 +33,26 @@ from manage.status.model import (
     StatusSummary,
     TicketView,
 )
-from manage.status.notable import notable_histories
-from manage.status.result_words import rc_text, status_text
+from manage.status.result_codes import rc_text, status_text
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
+from pengine.document.cluster_state import ClusterState, HistoryEntry, ResourceHistory
 from pengine.document.constraints import LocationDefinition
-from pengine.document.name_values import evaluate
-from pengine.document.state import ClusterState, HistoryEntry, ResourceHistory
-from pengine.local_zone import process_zone
+from pengine.document.nvset_evaluation import evaluate
+from pengine.local_timezone import process_zone
 from pengine.placement.locations import unpack_location
-from pengine.run.nodes import find_node, health_state, is_connecting
-from pengine.run.operations import find_action_operation, operation_meta
-from pengine.run.resources import parameters_on
-from pengine.run.working import Cluster, Node, Resource
 from pengine.status.cluster import read_cluster
 from pengine.status.history_order import sort_entries
 from pengine.status.operation_result import PENDING
 from pengine.unpack import unpack
-from pengine.vocabulary import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.nodes import find_node, health_state, is_connecting
+from pengine.working_set.operation_settings import find_action_operation, operation_meta
+from pengine.working_set.resources import parameters_on
 
 if TYPE_CHECKING:
-    from pengine.explain import obstacles
+    from pengine.explain import ban_reasons
 else:
-    obstacles = on_demand("pengine.explain.obstacles")
+    ban_reasons = on_demand("pengine.explain.ban_reasons")
 
 _KINDS = {GROUP: "group", CLONE: "clone", BUNDLE: "bundle"}
 _DESCRIBED = ("primitive", "group", "clone", "bundle")
@@ -279,7 +279,7 @@ class StatusReader:
         if resource.definition.bundle is not None:
             view.unique = resource.kind == BUNDLE and resource.settings.clone_node_max > 1
         if resource.not_run:
-            view.not_run, view.managed = obstacles.why_not_run(resource), False
+            view.not_run, view.managed = ban_reasons.why_not_run(resource), False
         if resource.kind == BUNDLE:
             view.children = self._replicas(resource, view)
         else:
@@ -589,7 +589,7 @@ def read_status(data: Document | bytes, now: int | None = None, source: str = "t
 def status_of(document: Document, now: int, *, as_run: bool = False) -> ClusterStatus:
     """Compute the cluster status at the time `now`, in seconds since the epoch.
 
-    For `as_run`, see `pengine.document.state.ClusterState`. Raises cib.errors.CibError.
+    For `as_run`, see `pengine.document.cluster_state.ClusterState`. Raises cib.errors.CibError.
     """
     return status_in(document, unpack(document, process_zone(), as_run=as_run), now)
 

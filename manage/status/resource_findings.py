@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
-from manage.ground.remedy import advise
-from manage.status.change_words import label_for_enabling
+from manage.common.remedy import advise
+from manage.status.change_labels import label_for_enabling
 from manage.status.finding import RISK, WRONG, Finding
 from manage.status.model import ClusterStatus, FailureView, ResourceView
 from manage.status.node_findings import END_MAINTENANCE
-from manage.status.not_running import StoppedResources, failure_cause, newest_failure, show_failures
+from manage.status.stopped_resources import StoppedResources, failure_cause, newest_failure, show_failures
 
 _INFINITELY_OFTEN = 1_000_000
 _FLAPPING_COUNT, _FLAPPING_S = 3, 120

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 from manage.status.finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.model import ClusterStatus
-from manage.status.not_running import StoppedResources, listed, show_failures, show_reason
-from manage.status.service_words import summary
-from pengine.explain.service_values import Service
+from manage.status.service_text import summary
+from manage.status.stopped_resources import StoppedResources, listed, show_failures, show_reason
+from pengine.explain.service_types import Service
 
 
 def exclude_recovering(status: ClusterStatus, idle: list[StoppedResources]) -> list[StoppedResources]:

@@ -9,8 +9,8 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from ipc.distribution import this_family
-from manage.ground.errors import did_you_mean
+from ipc.system.linux_distribution import this_family
+from manage.common.language_errors import did_you_mean
 
 DIRECTORY = Path(__file__).parent / "data"
 

@@ -13,8 +13,8 @@ from typing import Any
 from jinja2 import Environment, StrictUndefined, pass_context
 from jinja2.runtime import Context
 
-from manage.language.words import quote
-from manage.wizards.values import pairs
+from manage.language.word_splitting import quote
+from manage.wizards.parameter_types import pairs
 
 
 class _AlreadyQuoted(str):

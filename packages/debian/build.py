@@ -14,8 +14,8 @@ from pathlib import Path
 
 from contents import DOCUMENTS, HOME, NAME, PYTHON, Contents, brought_along, changes
 
-from host.placing import machine
-from ipc.distribution import DEBIAN
+from host.install import system_setup
+from ipc.system.linux_distribution import DEBIAN
 
 SOURCES = Path(__file__).parent
 
@@ -29,7 +29,7 @@ def build(scratch: Path, target: Path) -> Path:
         sys.exit(f"run: the environment has {PYTHON}, which is not this distribution's: {way}")
     contents = Contents(scratch / "root")
     changeable = contents.lay_out(HOME / "packaged", Path("/lib/systemd/system"), DEBIAN)
-    for directory, mode in machine.DIRECTORIES.items():
+    for directory, mode in system_setup.DIRECTORIES.items():
         contents.below(directory).mkdir(parents=True)
         contents.below(directory).chmod(mode)
     _add_documents(contents)

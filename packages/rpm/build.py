@@ -11,11 +11,11 @@ from pathlib import Path
 from contents import DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, brought_along, changes
 
 from host.commands import COMMANDS
-from host.placing import pcs_filter
-from host.placing.diversions import OWN_LIST
-from host.placing.installation import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
-from host.placing.stand_ins import NAMES
-from ipc.distribution import FEDORA
+from host.install import pcs_wrapper
+from host.install.compatibility_units import NAMES
+from host.install.diversions import OWN_LIST
+from host.install.locations import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
+from ipc.system.linux_distribution import FEDORA
 
 _HERE = Path(__file__).parent
 _UNITS = Path("/usr/lib/systemd/system")
@@ -59,7 +59,7 @@ def build(scratch: Path, target: Path) -> Path:
 
 def _shared_with_others() -> list[Path]:
     """How the paths begin that other packages have as well. Fedora has in /usr/bin what others have in /usr/sbin."""
-    names = [*COMMANDS, pcs_filter.PROGRAM.name]
+    names = [*COMMANDS, pcs_wrapper.PROGRAM.name]
     programs = [place / name for place in (PROGRAMS, Path("/usr/bin")) for name in names]
     units = [_UNITS / name for name in (*NAMES, "heartbeat.service")]
     return sorted({*programs, *units, *(PAGES / name for name in COMMANDS), *DAEMONS_PLACES, GRAMMARS, COMPLETION})

@@ -14,16 +14,16 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pengine.causes.changes import Change, changes
-from pengine.causes.occurrence import Cause, Code, Interruption, Occurrence, StopReason
-from pengine.causes.timeline import Input
-from pengine.document.state import NodeStatus
+from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence, StopReason
+from pengine.causes.input_changes import Change, changes
+from pengine.causes.input_history import Input
+from pengine.constants import OPTIONAL, PRIMITIVE
+from pengine.document.cluster_state import NodeStatus
 from pengine.explain.action_reasons import why_action
-from pengine.run.working import Node
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.status.resource_state import is_multiply_active
-from pengine.vocabulary import OPTIONAL, PRIMITIVE
+from pengine.working_set.cluster_model import Node
 
 UNDONE_MAX = 40
 """The cause is reported as unknown after this many changes have been tried."""

@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator, Sequence
 import msgspec
 
 from cib.tree.rules import parse_rule
-from cib.values.element import Element
+from cib.values.element_protocol import Element
 from cib.values.rules import NodeCondition, Rule
 from cib.values.scalars import score_or
-from pengine.document.reuse import ElementChanges, cached_reader
-from pengine.document.sets import SetReader
-from pengine.document.state import NodeDefinition
+from pengine.document.cluster_state import NodeDefinition
+from pengine.document.nvset_parser import SetReader
+from pengine.document.parse_cache import ElementChanges, cached_reader
 
 
 class SetDefinition(msgspec.Struct):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.values.element import Element
+from cib.values.element_protocol import Element
 from cib.values.scalars import score_or
-from pengine.document.reuse import ElementChanges, cached_reader
-from pengine.document.sets import SetReader
-from pengine.document.state import NodeDefinition
+from pengine.document.cluster_state import NodeDefinition
+from pengine.document.nvset_parser import SetReader
+from pengine.document.parse_cache import ElementChanges, cached_reader
 
 _KINDS = ("member", "remote", "ping")
 Nodes = tuple[NodeDefinition, ...]

@@ -6,13 +6,11 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from cib.catalogue.runners import why_not_run
-from cib.values.element import Element
+from cib.catalogue.supported_classes import why_not_run
+from cib.values.element_protocol import Element
 from cib.values.scalars import bounded_integer, interval_ms_or, is_false
 from ipc.agent_classes import REMOVED
-from pengine.document.reuse import ElementChanges, cached_reader
-from pengine.document.sets import SetReader, attributes_of
-from pengine.document.state import (
+from pengine.document.cluster_state import (
     BundleDefinition,
     NameValueBlock,
     OperationDefinition,
@@ -20,6 +18,8 @@ from pengine.document.state import (
     ResourceDefinition,
     StorageMapping,
 )
+from pengine.document.nvset_parser import SetReader, attributes_of
+from pengine.document.parse_cache import ElementChanges, cached_reader
 
 _RESOURCE_TAGS = frozenset({"primitive", "group", "clone", "master", "bundle"})
 _SAME_ROLE = {None: "Started", "Slave": "Started", "Unpromoted": "Started", "Master": "Promoted"}

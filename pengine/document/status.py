@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.values.element import Element
+from cib.values.element_protocol import Element
 from cib.values.scalars import is_true
-from pengine.document.histories import read_history
-from pengine.document.reuse import ElementChanges, cached_reader
-from pengine.document.sets import SetReader, attributes_of
-from pengine.document.state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
+from pengine.document.cluster_state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
+from pengine.document.nvset_parser import SetReader, attributes_of
+from pengine.document.operation_history import read_history
+from pengine.document.parse_cache import ElementChanges, cached_reader
 
 _NO_BLOCKS = (EMPTY_BLOCK, EMPTY_BLOCK)
 

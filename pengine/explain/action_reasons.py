@@ -2,12 +2,7 @@
 
 from __future__ import annotations
 
-from pengine.explain.obstacles import is_fenced, node_state, unmanaged_ancestor
-from pengine.explain.values import ActionView, ActionWait, Reason
-from pengine.placement.colocations import with_this_colocations
-from pengine.run.working import Action, Cluster, Resource
-from pengine.transition.effective_flags import BEGUN_BY
-from pengine.vocabulary import (
+from pengine.constants import (
     GROUP,
     IF_REQUIRED_ON_SAME_NODE,
     IN_GRAPH,
@@ -21,6 +16,11 @@ from pengine.vocabulary import (
     RUNNABLE,
     STOPPED,
 )
+from pengine.explain.ban_reasons import is_fenced, node_state, unmanaged_ancestor
+from pengine.explain.explanation_types import ActionView, ActionWait, Reason
+from pengine.placement.colocations import with_this_colocations
+from pengine.transition.effective_action_flags import BEGUN_BY
+from pengine.working_set.cluster_model import Action, Cluster, Resource
 
 _CHANGING = frozenset({"start", "stop", "promote", "demote", "reload-agent"})
 _QUORUM = {REASON_NO_QUORUM: "no-quorum", REASON_QUORUM_FREEZE: "quorum-freeze"}

@@ -6,7 +6,7 @@ the different kinds call each other through this interface, which avoids import 
 
 from __future__ import annotations
 
-from pengine.run.working import Node, Resource
+from pengine.working_set.cluster_model import Node, Resource
 
 
 class Assigner:

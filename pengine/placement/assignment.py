@@ -3,31 +3,24 @@
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED
 from pengine.placement.assigner import Assigner
+from pengine.placement.bundle_promotion import last_host, postpone_relocated_replicas
+from pengine.placement.clone_instances import distribute_instances, sort_by_number, sort_instances
 from pengine.placement.colocation_scores import add_dependent_preferences
 from pengine.placement.colocations import add_colocation, this_with_colocations, with_this_colocations
-from pengine.placement.instances import distribute_instances, sort_by_number, sort_instances
-from pengine.placement.node_choice import find_guests, find_usable_nodes
+from pengine.placement.node_ranking import find_guests, find_usable_nodes
 from pengine.placement.primitive_assignment import assign_primitive, snapshot_scores_recursively
 from pengine.placement.promotion import add_promotion_scores, choose_promoted, make_unpromoted
-from pengine.placement.replica_roles import last_host, postpone_relocated_replicas
 from pengine.placement.unassignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
-from pengine.run.leaving_instances import PartialClone
-from pengine.run.ledger import set_score
-from pengine.run.left_out import AssignmentKey, SkippedResources
-from pengine.run.printed_text import ORIGINAL, REMAINING, FreeCapacity, record_output
-from pengine.run.relations import Colocation
-from pengine.run.working import BundleReplica, Cluster, Node, Resource
 from pengine.status.failcounts import reaches_threshold
-from pengine.vocabulary import (
-    ABSENT,
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    PROMOTED,
-)
+from pengine.working_set.cluster_model import BundleReplica, Cluster, Node, Resource
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.partial_clones import PartialClone
+from pengine.working_set.score_ledger import set_score
+from pengine.working_set.simulation_output import ORIGINAL, REMAINING, FreeCapacity, record_output
+from pengine.working_set.skipped_resources import AssignmentKey, SkippedResources
 
 _BUNDLE_CONNECTION = 10_000
 """The score of the optional colocation between a bundle's connection and its container."""

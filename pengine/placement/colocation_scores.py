@@ -12,9 +12,10 @@ from __future__ import annotations
 import struct
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY, add_scores
-from pengine.bounds import check_preference_steps
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED, UNKNOWN, UNPROMOTED
+from pengine.limits import check_preference_steps
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.node_choice import (
+from pengine.placement.node_ranking import (
     assigned_nodes,
     assigned_score_of,
     attribute_for,
@@ -26,21 +27,9 @@ from pengine.placement.node_choice import (
     sorted_nodes,
 )
 from pengine.placement.unassignment import assign_nowhere
-from pengine.run.ledger import record_missing_instance, replace_scores
-from pengine.run.relations import (
-    Colocation,
-)
-from pengine.run.working import Cluster, Node, Resource
-from pengine.vocabulary import (
-    ABSENT,
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    PROMOTED,
-    UNKNOWN,
-    UNPROMOTED,
-)
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.score_ledger import record_missing_instance, replace_scores
 
 _FLOAT = struct.Struct("f")
 _POISON = -100 * INFINITY

@@ -7,24 +7,12 @@ Explained, "Colocation".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, boolean_or, is_false, score_or
+from pengine.constants import BUNDLE, CLONE, GROUP, PRIMITIVE, STARTED, UNKNOWN
 from pengine.document.constraints import ColocationDefinition, SetDefinition
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
-from pengine.run.relations import (
-    Colocation,
-)
-from pengine.run.resources import parse_role
-from pengine.run.working import (
-    Cluster,
-    Resource,
-)
-from pengine.vocabulary import (
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    STARTED,
-    UNKNOWN,
-)
+from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.resources import parse_role
 
 _Key = tuple[int, int, int, str]
 

@@ -5,27 +5,12 @@ Source: Pacemaker Explained, "Location constraints".
 
 from __future__ import annotations
 
-from cib.values.posix_pattern import posix_pattern
-from cib.values.posix_syntax import PatternError
+from cib.values.regex_matcher import posix_pattern
+from cib.values.regex_parser import PatternError
 from cib.values.rules import Condition, NodeCondition, Rule, RuleContext, expand_submatches, passes
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
-from ipc.digits import is_number
-from pengine.document.constraints import LocationDefinition, SetDefinition
-from pengine.run.actions import request_task
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_of
-from pengine.run.ledger import add_on_node, ban, contribute, set_score
-from pengine.run.nodes import health_colours
-from pengine.run.relations import (
-    Location,
-)
-from pengine.run.resources import parameters_on, parse_role
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.failcounts import is_being_cleared, reaches_threshold
-from pengine.vocabulary import (
+from ipc.text.integers import is_number
+from pengine.constants import (
     ABSENT,
     BUNDLE,
     CLONE,
@@ -38,6 +23,15 @@ from pengine.vocabulary import (
     STOPPED,
     UNKNOWN,
 )
+from pengine.document.constraints import LocationDefinition, SetDefinition
+from pengine.status.failcounts import is_being_cleared, reaches_threshold
+from pengine.working_set.action_creation import request_task
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_of
+from pengine.working_set.constraint_types import Location
+from pengine.working_set.nodes import health_colours
+from pengine.working_set.resources import parameters_on, parse_role
+from pengine.working_set.score_ledger import add_on_node, ban, contribute, set_score
 
 _DISCOVERY = {"always": PROBE_ALWAYS, "never": PROBE_NEVER, "exclusive": PROBE_EXCLUSIVE}
 _HOST_IDENTITY = ("#uname", "#id", "#is_dc", "#site-name")

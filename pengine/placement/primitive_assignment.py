@@ -6,6 +6,7 @@ Source: Pacemaker Explained, "Deciding which nodes a resource can run on".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED, STARTED, STOPPED
 from pengine.placement.assigner import Assigner
 from pengine.placement.colocation_scores import (
     add_dependent_preferences,
@@ -13,35 +14,16 @@ from pengine.placement.colocation_scores import (
     apply_colocation,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.evacuation import evacuating_member
-from pengine.placement.node_choice import (
-    best_nodes,
-    find_usable_nodes,
-)
+from pengine.placement.node_ranking import best_nodes, find_usable_nodes
+from pengine.placement.remote_evacuation import evacuating_member
 from pengine.placement.unassignment import cancel_start, unassign
 from pengine.placement.utilization import ban_insufficient_nodes
-from pengine.run.ledger import ban_everywhere, replace_scores
-from pengine.run.printed_text import CapacityUse, record_output
-from pengine.run.relations import (
-    Colocation,
-)
-from pengine.run.score_rows import ScoreRow
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
 from pengine.status.resource_state import current_node
-from pengine.vocabulary import (
-    ABSENT,
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    PROMOTED,
-    STARTED,
-    STOPPED,
-)
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.score_ledger import ban_everywhere, replace_scores
+from pengine.working_set.score_snapshots import ScoreRow
+from pengine.working_set.simulation_output import CapacityUse, record_output
 
 
 def assign_primitive(

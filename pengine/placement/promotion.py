@@ -7,38 +7,23 @@ from __future__ import annotations
 
 from cib.values.attribute_names import base_name
 from cib.values.scalars import INFINITY, MINUS_INFINITY, ValueFormatError, add_scores, parse_score
+from pengine.constants import ABSENT, PROMOTED, STARTED, STOPPED, UNKNOWN, UNPROMOTED
 from pengine.merge_sort import merge_sort
+from pengine.placement.bundle_promotion import count_untracked_containers, is_relocated, promotable_replica
+from pengine.placement.clone_instances import compare_instances
 from pengine.placement.colocation_scores import (
     add_matching_scores,
     apply_colocation,
     score_factor,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.instances import compare_instances
 from pengine.placement.locations import replica_score
-from pengine.placement.node_choice import (
-    current_nodes,
-    role_of,
-    single_node,
-)
-from pengine.placement.replica_roles import count_untracked_containers, is_relocated, promotable_replica
-from pengine.run.instance_index import MemberPlaces
-from pengine.run.ledger import ban_everywhere, contribute, replace_scores
-from pengine.run.score_rows import PROMOTION as PROMOTION_ROW
-from pengine.run.score_rows import ScoreRow
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.vocabulary import (
-    ABSENT,
-    PROMOTED,
-    STARTED,
-    STOPPED,
-    UNKNOWN,
-    UNPROMOTED,
-)
+from pengine.placement.node_ranking import current_nodes, role_of, single_node
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.instance_index import MemberPlaces
+from pengine.working_set.score_ledger import ban_everywhere, contribute, replace_scores
+from pengine.working_set.score_snapshots import PROMOTION as PROMOTION_ROW
+from pengine.working_set.score_snapshots import ScoreRow
 
 _NO_PROMOTION_SCORE = -1
 

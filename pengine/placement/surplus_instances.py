@@ -5,10 +5,10 @@ Pacemaker stops the instances whose history it reads last, which may include the
 
 from __future__ import annotations
 
+from pengine.constants import CLONE, PROMOTED
 from pengine.placement.colocations import with_this_colocations
-from pengine.placement.node_choice import role_of
-from pengine.run.working import Cluster, Resource
-from pengine.vocabulary import CLONE, PROMOTED
+from pengine.placement.node_ranking import role_of
+from pengine.working_set.cluster_model import Cluster, Resource
 
 
 def choose_surplus_instances(cluster: Cluster) -> None:

@@ -5,23 +5,14 @@ Source: Pacemaker Explained, "Multi-site clusters".
 
 from __future__ import annotations
 
+from pengine.constants import PROMOTED, STARTED, UNKNOWN
 from pengine.document.constraints import TicketDefinition
-from pengine.run.actions import fence_node
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_of
-from pengine.run.ledger import ban_everywhere
-from pengine.run.relations import (
-    TicketConstraint,
-)
-from pengine.run.resources import parse_role
-from pengine.run.working import (
-    Cluster,
-    Resource,
-)
-from pengine.vocabulary import (
-    PROMOTED,
-    STARTED,
-    UNKNOWN,
-)
+from pengine.working_set.action_creation import fence_node
+from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_of
+from pengine.working_set.constraint_types import TicketConstraint
+from pengine.working_set.resources import parse_role
+from pengine.working_set.score_ledger import ban_everywhere
 
 _POLICIES = frozenset({"fence", "freeze", "demote", "stop"})
 

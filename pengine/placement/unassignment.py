@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pengine.run.working import Resource
-from pengine.vocabulary import OPTIONAL, PRIMITIVE, RUNNABLE, STOPPED
+from pengine.constants import OPTIONAL, PRIMITIVE, RUNNABLE, STOPPED
+from pengine.working_set.cluster_model import Resource
 
 
 def unassign(resource: Resource) -> None:

@@ -6,6 +6,7 @@ Source: Pacemaker Explained, "Utilization and placement strategy".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
+from pengine.constants import ABSENT, CLONE, GROUP, PRIMITIVE
 from pengine.placement.colocation_scores import (
     PLACE,
     add_matching_scores,
@@ -14,24 +15,11 @@ from pengine.placement.colocation_scores import (
     score_factor,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.node_choice import (
-    compare_capacities,
-    sort_nodes,
-)
-from pengine.run.ledger import ban
-from pengine.run.left_out import AssignmentKey, RankingScores
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
+from pengine.placement.node_ranking import compare_capacities, sort_nodes
 from pengine.status.resource_state import current_node
-from pengine.vocabulary import (
-    ABSENT,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-)
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.score_ledger import ban
+from pengine.working_set.skipped_resources import AssignmentKey, RankingScores
 
 
 def has_capacity(node: Node, needs: dict[str, int]) -> bool:

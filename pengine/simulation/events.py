@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from pengine.document.state import HistoryEntry, ResourceHistory
+from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 
 
 class PseudoActionDone(msgspec.Struct):

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from cib.values.scalars import is_true
-from ipc.notice import Topic
-from pengine.document.name_values import evaluate
-from pengine.document.state import ClusterState
+from ipc.status_notices import Topic
+from pengine.document.cluster_state import ClusterState
+from pengine.document.nvset_evaluation import evaluate
 from pengine.options import options_of
-from pengine.run.bundles import build_bundle
-from pengine.run.leaving_instances import PartialClone
-from pengine.run.nodes import build_nodes
-from pengine.run.resources import build_resources
-from pengine.run.working import Cluster
-from pengine.status.section import read_status
+from pengine.status.status_reader import read_status
+from pengine.working_set.bundles import build_bundle
+from pengine.working_set.cluster_model import Cluster
+from pengine.working_set.nodes import build_nodes
+from pengine.working_set.partial_clones import PartialClone
+from pengine.working_set.resources import build_resources
 
 
 def read_cluster(

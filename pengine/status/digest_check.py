@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, restart_digest, secure_digest
 from cib.values.scalars import readable_interval
-from pengine.document.name_values import merge_missing
-from pengine.document.state import HistoryEntry, ResourceHistory
-from pengine.run.history_owner import is_same_agent
-from pengine.run.operations import find_operation, operation_meta
-from pengine.run.printed_text import Notice, record_output
-from pengine.run.relations import OperationDigests
-from pengine.run.resources import evaluate_for, parameters_differ, parameters_on
-from pengine.run.working import Cluster, Node, Resource
+from pengine.document.cluster_state import HistoryEntry, ResourceHistory
+from pengine.document.nvset_evaluation import merge_missing
 from pengine.status.resource_state import current_node
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import OperationDigests
+from pengine.working_set.history_matching import is_same_agent
+from pengine.working_set.operation_settings import find_operation, operation_meta
+from pengine.working_set.resources import evaluate_for, parameters_differ, parameters_on
+from pengine.working_set.simulation_output import Notice, record_output
 
 _HOST_OF_CONTAINER = "#uname"
 

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pengine.document.state import HistoryEntry, ResourceHistory
-from pengine.run.history_owner import configured_resource
-from pengine.run.nodes import find_node
-from pengine.run.working import Cluster, Node, Resource
+from pengine.document.cluster_state import HistoryEntry, ResourceHistory
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.history_matching import configured_resource
+from pengine.working_set.nodes import find_node
 
 
 def is_erased(cluster: Cluster, history: ResourceHistory) -> bool:

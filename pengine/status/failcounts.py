@@ -9,10 +9,10 @@ import msgspec
 
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import INFINITY, add_scores, leading_integer, milliseconds_to_seconds, score_or
-from pengine.document.state import HistoryEntry
-from pengine.run.actions import operation_key, request
-from pengine.run.working import Action, Cluster, Node, Resource
-from pengine.vocabulary import BUNDLE
+from pengine.constants import BUNDLE
+from pengine.document.cluster_state import HistoryEntry
+from pengine.working_set.action_creation import operation_key, request
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 class FailCount(msgspec.Struct):

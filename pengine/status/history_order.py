@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import leading_integer
-from pengine.document.state import HistoryEntry
+from pengine.document.cluster_state import HistoryEntry
 from pengine.merge_sort import merge_sort
 
 _SIMULATED = -1

@@ -6,8 +6,8 @@ ids of one node or the transition numbers of one controller, never by the clocks
 
 - A `migrate_from` is superseded by the next stop or `migrate_to` on its node.
 - A `migrate_to` is *resolved* once the target has confirmed either that the resource arrived or that it is not there.
-- An announcement (see `pengine.transition.announcements`) is resolved by the next operation that the DC requests on its
-  node. The exception is an *early stop*: a stop that could not wait for the source to be fenced.
+- An announcement (see `pengine.transition.migration_announcements`) is resolved by the next operation that the DC
+  requests on its node. The exception is an *early stop*: a stop that could not wait for the source to be fenced.
 - Both histories may be lost, so any lost node that may be running the resource may also be migrating it. A probe
   therefore waits for that node to be fenced. If it cannot wait, it is an *early probe* and is repeated later.
 
@@ -18,20 +18,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ipc.notice import state_topic
-from pengine.document.state import HistoryEntry
-from pengine.run.actions import can_fence, fence_node
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
+from ipc.status_notices import state_topic
+from pengine.constants import STARTED, STOPPED
+from pengine.document.cluster_state import HistoryEntry
 from pengine.status.history_order import compare_entries, compare_transitions, is_self_initiated, sort_entries
 from pengine.status.resource_state import add_running, fence_if_offline
-from pengine.vocabulary import (
-    STARTED,
-    STOPPED,
-)
+from pengine.working_set.action_creation import can_fence, fence_node
+from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 _CHANGES = frozenset({"start", "stop", "migrate_to", "migrate_from"})
 _PENDING = -1

@@ -6,18 +6,12 @@ Source: Pacemaker Explained, "Node state".
 from __future__ import annotations
 
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, is_false, is_true, leading_integer, parse_boolean
-from pengine.document.name_values import evaluate
-from pengine.document.state import NodeStatus
-from pengine.run.actions import fence_node
-from pengine.run.nodes import find_node, utilization_of
-from pengine.run.working import (
-    Cluster,
-    Node,
-)
-from pengine.vocabulary import (
-    STARTED,
-    STOPPED,
-)
+from pengine.constants import STARTED, STOPPED
+from pengine.document.cluster_state import NodeStatus
+from pengine.document.nvset_evaluation import evaluate
+from pengine.working_set.action_creation import fence_node
+from pengine.working_set.cluster_model import Cluster, Node
+from pengine.working_set.nodes import find_node, utilization_of
 
 
 def read_node_state(cluster: Cluster, status: NodeStatus) -> None:

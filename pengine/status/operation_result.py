@@ -6,27 +6,7 @@ Source: Pacemaker Explained, "OCF return codes" and "on-fail".
 from __future__ import annotations
 
 from cib.values.scalars import milliseconds_to_seconds
-from pengine.document.state import HistoryEntry, ResourceHistory
-from pengine.run.actions import can_fence, fence_action, order_actions, request_task
-from pengine.run.ledger import ban, ban_everywhere, fresh_banned_table
-from pengine.run.operations import find_operation, on_fail, operation_meta, role_after_failure
-from pengine.run.relations import (
-    FailedOperation,
-)
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.digest_check import MATCH, UNKNOWN_DIGEST, compare_digests, has_floating_address
-from pengine.status.failcounts import clear_failcount, expected_rc, failcount
-from pengine.status.migration_history import (
-    is_lost,
-    read_failed_migrate_from,
-    read_failed_migrate_to,
-    read_migrate_to,
-)
-from pengine.vocabulary import (
+from pengine.constants import (
     BAN,
     BLOCK,
     BUNDLE,
@@ -42,6 +22,20 @@ from pengine.vocabulary import (
     UNKNOWN,
     UNPROMOTED,
 )
+from pengine.document.cluster_state import HistoryEntry, ResourceHistory
+from pengine.status.digest_check import MATCH, UNKNOWN_DIGEST, compare_digests, has_floating_address
+from pengine.status.failcounts import clear_failcount, expected_rc, failcount
+from pengine.status.migration_history import (
+    is_lost,
+    read_failed_migrate_from,
+    read_failed_migrate_to,
+    read_migrate_to,
+)
+from pengine.working_set.action_creation import can_fence, fence_action, order_actions, request_task
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import FailedOperation
+from pengine.working_set.operation_settings import find_operation, on_fail, operation_meta, role_after_failure
+from pengine.working_set.score_ledger import ban, ban_everywhere, fresh_banned_table
 
 # Execution statuses, reported by the executor
 PENDING, DONE, CANCELLED, TIMED_OUT, NOT_SUPPORTED, ERROR = -1, 0, 1, 2, 3, 4

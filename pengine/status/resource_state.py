@@ -3,15 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY
-from pengine.run.actions import fence_node, request_task
-from pengine.run.fencing_words import resource_failure_reason
-from pengine.run.ledger import add_on_node, ban, fresh_banned_table
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.vocabulary import (
+from pengine.constants import (
     BAN,
     BLOCK,
     BUNDLE,
@@ -33,6 +25,10 @@ from pengine.vocabulary import (
     STOPPED,
     UNKNOWN,
 )
+from pengine.working_set.action_creation import fence_node, request_task
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.fencing_reasons import resource_failure_reason
+from pengine.working_set.score_ledger import add_on_node, ban, fresh_banned_table
 
 
 def current_node(resource: Resource) -> Node | None:

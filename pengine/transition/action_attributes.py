@@ -5,24 +5,13 @@ from __future__ import annotations
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import is_name
 from pengine import graph
-from pengine.run.actions import notify_key, operation_key
-from pengine.run.fencing_words import detailed_fencing_reason
-from pengine.run.resources import parameters_on
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
+from pengine.constants import BUNDLE, CLONE, KIND_NAMES, PRIMITIVE, PSEUDO
 from pengine.status.digest_check import resolve_host_address
 from pengine.status.resource_state import current_node
-from pengine.vocabulary import (
-    BUNDLE,
-    CLONE,
-    KIND_NAMES,
-    PRIMITIVE,
-    PSEUDO,
-)
+from pengine.working_set.action_creation import notify_key, operation_key
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
+from pengine.working_set.fencing_reasons import detailed_fencing_reason
+from pengine.working_set.resources import parameters_on
 
 _CRM_EVENTS = frozenset({"do_shutdown", "clear_failcount", "lrm_delete"})
 

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from pengine.run.actions import find_actions_exact, operation_key, order_tasks, request_ordering
-from pengine.run.working import BundleReplica, Cluster, Node, Resource
-from pengine.vocabulary import (
+from pengine.constants import (
     FIRST_IMPLIES_THEN_GRAPHED,
     GUEST_ALLOWED,
     IF_ON_SAME_NODE,
@@ -14,6 +12,8 @@ from pengine.vocabulary import (
     THEN_IMPLIES_FIRST_GRAPHED,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.working_set.action_creation import find_actions_exact, operation_key, order_tasks, request_ordering
+from pengine.working_set.cluster_model import BundleReplica, Cluster, Node, Resource
 
 _PROMOTABLE_PHASES = (
     ("stopped", "start"),

@@ -10,26 +10,8 @@ from __future__ import annotations
 
 from itertools import product
 
-from ipc.notice import state_topic
-from pengine.run.actions import (
-    can_fence,
-    fence_action,
-    find_actions,
-    newest_action,
-    operation_key,
-    order_actions,
-    request,
-)
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.migration_history import may_host_migratable
-from pengine.transition.notifications import order_notifications_after_fencing
-from pengine.transition.probes import may_be_on_remote
-from pengine.vocabulary import (
+from ipc.status_notices import state_topic
+from pengine.constants import (
     ABSENT,
     FIRST_IMPLIES_THEN,
     GUEST_ALLOWED,
@@ -41,6 +23,19 @@ from pengine.vocabulary import (
     RUNNABLE,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.status.migration_history import may_host_migratable
+from pengine.transition.clone_notifications import order_notifications_after_fencing
+from pengine.transition.probes import may_be_on_remote
+from pengine.working_set.action_creation import (
+    can_fence,
+    fence_action,
+    find_actions,
+    newest_action,
+    operation_key,
+    order_actions,
+    request,
+)
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:

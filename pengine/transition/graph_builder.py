@@ -3,20 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import interval_ms_or
-from pengine.graph import Action as DescribedAction
-from pengine.graph import Graph, Synapse
-from pengine.run.actions import global_pseudo_action
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Edge,
-    Resource,
-)
-from pengine.transition.action_attributes import MAINTENANCE_TASK, describe_action, maintenance_changes
-from pengine.transition.effective_flags import flags_of
-from pengine.transition.notifications import create_notifications
-from pengine.transition.stops_after_probes import with_stops_after_probes
-from pengine.vocabulary import (
+from pengine.constants import (
     ALWAYS_IN_GRAPH,
     BUNDLE,
     CLONE,
@@ -35,6 +22,14 @@ from pengine.vocabulary import (
     THEN_IMPLIES_FIRST_GRAPHED,
     UNMIGRATABLE_THEN_BLOCKS,
 )
+from pengine.graph import Action as DescribedAction
+from pengine.graph import Graph, Synapse
+from pengine.transition.action_attributes import MAINTENANCE_TASK, describe_action, maintenance_changes
+from pengine.transition.clone_notifications import create_notifications
+from pengine.transition.effective_action_flags import flags_of
+from pengine.transition.stops_after_probes import with_stops_after_probes
+from pengine.working_set.action_creation import global_pseudo_action
+from pengine.working_set.cluster_model import Action, Cluster, Edge, Resource
 
 _TRANSITION_ID = 1
 _GRAPHED = FIRST_IMPLIES_THEN_GRAPHED | THEN_IMPLIES_FIRST_GRAPHED

@@ -2,15 +2,8 @@
 
 from __future__ import annotations
 
-from pengine.run.working import (
-    Action,
-    Cluster,
-)
-from pengine.vocabulary import (
-    IN_GRAPH,
-    OPTIONAL,
-    PSEUDO,
-)
+from pengine.constants import IN_GRAPH, OPTIONAL, PSEUDO
+from pengine.working_set.cluster_model import Action, Cluster
 
 
 def graph_to_dot(cluster: Cluster, all_actions: bool, *, numbers: bool = False) -> str:

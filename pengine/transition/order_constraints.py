@@ -8,15 +8,7 @@ from __future__ import annotations
 import itertools
 
 from cib.values.scalars import is_false, is_true, leading_integer, score_or
-from pengine.document.constraints import OrderDefinition, SetDefinition
-from pengine.run.actions import global_pseudo_action, operation_key, request_ordering
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Resource,
-)
-from pengine.vocabulary import (
+from pengine.constants import (
     ASYMMETRIC,
     CLONE,
     FIRST_IMPLIES_THEN,
@@ -27,6 +19,10 @@ from pengine.vocabulary import (
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.document.constraints import OrderDefinition, SetDefinition
+from pengine.working_set.action_creation import global_pseudo_action, operation_key, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
 
 OPTIONAL_KIND, MANDATORY_KIND, SERIALIZE_KIND = "optional", "mandatory", "serialize"
 _ASYMMETRIC_SIDE, _SYMMETRIC_SIDE, _INVERSE_SIDE = 0, 1, 2

@@ -6,38 +6,7 @@ See docs/design/scheduler.md.
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY
-from pengine.placement.colocations import with_this_colocations
-from pengine.placement.node_choice import (
-    assigned_nodes,
-    role_of,
-)
-from pengine.run.actions import (
-    find_actions,
-    is_ancestor,
-    newest_action,
-    operation_key,
-    order_actions,
-    request,
-    set_reason,
-    split_key,
-)
-from pengine.run.relations import (
-    OrderingRequest,
-)
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Edge,
-    Node,
-    Resource,
-)
-from pengine.transition.edge_effects import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
-from pengine.transition.effective_flags import COMPLETED_BY, flags_for_ordering
-from pengine.transition.graph_builder import belongs_in_graph, is_input
-from pengine.transition.migration import drop_fallback_stops
-from pengine.transition.probe_orderings import order_probes
-from pengine.transition.remote_orderings import is_dispensable, is_leftover_stop
-from pengine.vocabulary import (
+from pengine.constants import (
     CLONE,
     FIRST_IMPLIES_THEN,
     FIRST_IMPLIES_THEN_GRAPHED,
@@ -55,6 +24,26 @@ from pengine.vocabulary import (
     THEN_CANCELS_FIRST,
     UNPROMOTED,
 )
+from pengine.placement.colocations import with_this_colocations
+from pengine.placement.node_ranking import assigned_nodes, role_of
+from pengine.transition.effective_action_flags import COMPLETED_BY, flags_for_ordering
+from pengine.transition.flag_propagation import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
+from pengine.transition.graph_builder import belongs_in_graph, is_input
+from pengine.transition.live_migration import drop_fallback_stops
+from pengine.transition.probe_orderings import order_probes
+from pengine.transition.remote_orderings import is_dispensable, is_leftover_stop
+from pengine.working_set.action_creation import (
+    find_actions,
+    is_ancestor,
+    newest_action,
+    operation_key,
+    order_actions,
+    request,
+    set_reason,
+    split_key,
+)
+from pengine.working_set.cluster_model import Action, Cluster, Edge, Node, Resource
+from pengine.working_set.constraint_types import OrderingRequest
 
 
 def apply_orderings(cluster: Cluster) -> None:

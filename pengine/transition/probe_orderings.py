@@ -5,20 +5,7 @@ See docs/design/scheduler.md.
 
 from __future__ import annotations
 
-from pengine.placement.node_choice import (
-    compatible_instance,
-)
-from pengine.run.actions import find_actions, operation_key, order_actions
-from pengine.run.relations import (
-    OrderingRequest,
-)
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Edge,
-    Resource,
-)
-from pengine.vocabulary import (
+from pengine.constants import (
     FIRST_IMPLIES_THEN,
     GROUP,
     IF_FIRST_UNMIGRATABLE,
@@ -32,6 +19,10 @@ from pengine.vocabulary import (
     UNKNOWN,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.placement.node_ranking import compatible_instance
+from pengine.working_set.action_creation import find_actions, operation_key, order_actions
+from pengine.working_set.cluster_model import Action, Cluster, Edge, Resource
+from pengine.working_set.constraint_types import OrderingRequest
 
 _KEPT = IF_FIRST_UNMIGRATABLE | IF_ON_SAME_NODE
 _PURE = frozenset({IF_ON_SAME_NODE_OR_TARGET, IF_REQUIRED_ON_SAME_NODE})

@@ -5,21 +5,7 @@ Source: Pacemaker Explained, "Probes". See also docs/design/scheduler.md.
 
 from __future__ import annotations
 
-from pengine.placement.instances import sort_by_number
-from pengine.placement.node_choice import (
-    assigned_nodes,
-)
-from pengine.run.actions import fence_node, operation_key, request, request_ordering
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.transition.bundle_orderings import order_replica_probes
-from pengine.transition.remote_orderings import is_failed_remote, is_probed_before_migration
-from pengine.transition.unfencing import order_after_unfencing
-from pengine.vocabulary import (
+from pengine.constants import (
     ABSENT,
     BUNDLE,
     CLONE,
@@ -34,6 +20,13 @@ from pengine.vocabulary import (
     STOPPED,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.placement.clone_instances import sort_by_number
+from pengine.placement.node_ranking import assigned_nodes
+from pengine.transition.bundle_orderings import order_replica_probes
+from pengine.transition.remote_orderings import is_failed_remote, is_probed_before_migration
+from pengine.transition.unfencing import order_after_unfencing
+from pengine.working_set.action_creation import fence_node, operation_key, request, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 def schedule_probes(cluster: Cluster) -> None:

@@ -7,11 +7,11 @@ finds a running instance aborts the transition.
 
 from __future__ import annotations
 
-from pengine.run.actions import order_actions
-from pengine.run.working import Action, Cluster, Node, Resource
+from pengine.constants import ORDERED, PRIMITIVE
 from pengine.status.erased_histories import awaiting_probes
-from pengine.transition.removed_orderings import is_due, prerequisites
-from pengine.vocabulary import ORDERED, PRIMITIVE
+from pengine.transition.removed_resource_orderings import is_due, prerequisites
+from pengine.working_set.action_creation import order_actions
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 def order_promotions_after_probes(cluster: Cluster) -> None:

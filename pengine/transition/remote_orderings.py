@@ -5,17 +5,7 @@ Source: Pacemaker Remote.
 
 from __future__ import annotations
 
-from pengine.run.actions import fence_node, operation_key, request_ordering
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.node_states import shutdown_requested
-from pengine.status.resource_state import current_node
-from pengine.transition.migration import may_migrate
-from pengine.vocabulary import (
+from pengine.constants import (
     FIRST_IMPLIES_THEN,
     GUEST_ALLOWED,
     MIGRATABLE,
@@ -26,6 +16,11 @@ from pengine.vocabulary import (
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.status.node_states import shutdown_requested
+from pengine.status.resource_state import current_node
+from pengine.transition.live_migration import may_migrate
+from pengine.working_set.action_creation import fence_node, operation_key, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 # States of a remote connection during the transition
 UNKNOWN_STATE, ALIVE, RECONNECTING, FAILED, STOPPING = 0, 1, 2, 3, 4

@@ -3,20 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY
-from pengine.run.actions import operation_key, order_actions, pseudo_action, request_task, set_reason
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.resource_state import current_node, is_multiply_active
-from pengine.transition.cleanup import schedule_cleanup
-from pengine.transition.migration import add_migration_actions, may_migrate
-from pengine.transition.notifications import add_notifications
-from pengine.transition.recurring import add_recurring_actions
-from pengine.transition.unfencing import order_after_unfencing, unfence_action
-from pengine.vocabulary import (
+from pengine.constants import (
     ALWAYS_IN_GRAPH,
     BUNDLE,
     CLONE,
@@ -39,6 +26,14 @@ from pengine.vocabulary import (
     UNKNOWN,
     UNPROMOTED,
 )
+from pengine.status.resource_state import current_node, is_multiply_active
+from pengine.transition.clone_notifications import add_notifications
+from pengine.transition.history_cleanup import schedule_cleanup
+from pengine.transition.live_migration import add_migration_actions, may_migrate
+from pengine.transition.recurring_operations import add_recurring_actions
+from pengine.transition.unfencing import order_after_unfencing, unfence_action
+from pengine.working_set.action_creation import operation_key, order_actions, pseudo_action, request_task, set_reason
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 _NEXT_STEP = (
     (UNKNOWN, STOPPED, STOPPED, STOPPED, STOPPED),

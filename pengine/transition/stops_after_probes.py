@@ -14,10 +14,10 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from pengine.constants import IN_GRAPH, MIGRATION_ABORT, ORDERED, PSEUDO, STOPPED, UNPROMOTED
 from pengine.graph import Synapse
-from pengine.run.actions import task_of
-from pengine.run.working import Action, Cluster, Edge, Resource
-from pengine.vocabulary import IN_GRAPH, MIGRATION_ABORT, ORDERED, PSEUDO, STOPPED, UNPROMOTED
+from pengine.working_set.action_creation import task_of
+from pengine.working_set.cluster_model import Action, Cluster, Edge, Resource
 
 _INTERRUPTIONS = frozenset({"stop", "demote", "migrate_to"})
 _ACTIVATIONS = frozenset({"start", "promote"})

@@ -6,20 +6,10 @@ Source: Pacemaker Explained, "Unfencing".
 from __future__ import annotations
 
 from cib.values.attribute_names import UNFENCED
-from pengine.run.actions import fence_action, operation_key, order_actions, request_ordering
-from pengine.run.device_digests import is_unfencing_device
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.vocabulary import (
-    FIRST_IMPLIES_SAME_NODE_THEN,
-    IF_ON_SAME_NODE,
-    NEEDS_UNFENCING,
-    ORDERED,
-)
+from pengine.constants import FIRST_IMPLIES_SAME_NODE_THEN, IF_ON_SAME_NODE, NEEDS_UNFENCING, ORDERED
+from pengine.working_set.action_creation import fence_action, operation_key, order_actions, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
+from pengine.working_set.unfencing_digests import is_unfencing_device
 
 
 def unfence_action(cluster: Cluster, node: Node, optional: bool, reason: str | None) -> Action:

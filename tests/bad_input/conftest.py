@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from heartbeat import command
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 HA_CF = "auto_failback on\nbcast lo\nnode node1 node2\n"
 AUTHKEYS = "auth 1\n1 sha256 a-secret\n"

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from heartbeat import command
-from heartbeat.checks import check_files
-from ipc.directories import NodeDirectories
+from heartbeat.preflight_checks import check_files
+from ipc.files.node_directories import NodeDirectories
 from tests.bad_input.conftest import HA_CF, HARESOURCES, Installation
 from tests.unit.crmd.test_haresources import MALFORMED as HARESOURCES_LINES
 from tests.unit.crmd.test_legacy_import import STONITH_MALFORMED as STONITH_LINES

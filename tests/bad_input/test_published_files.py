@@ -10,17 +10,17 @@ import pytest
 
 from cib.schema import validate_root
 from cib.tree.xml import ParseError, parse, parse_xml
-from crmd.classic.haresources import parse_haresources
+from crmd.classic_import.haresources import parse_haresources
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.authkeys_editing import with_active_key
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Bcast
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
 from manage.history.source import open_source
-from manage.language.doubts import warnings_for_object
 from manage.language.parse import parse_line
-from pengine.document.histories import _history_entry
+from manage.language.typo_warnings import warnings_for_object
+from pengine.document.operation_history import _history_entry
 
 REPORT = ("outage/ha-log.txt", "outage/n1/ha-log.txt", "outage/n1/pengine/pe-input-1", "outage/n2/journal.log")
 

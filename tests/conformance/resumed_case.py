@@ -15,27 +15,27 @@ from lxml import etree
 
 from cib.document import Document
 from cib.requests import Request
-from cib.upgrade.present_form import upgrade_with_status
+from cib.upgrade.in_memory import upgrade_with_status
 from cib.values.attribute_names import base_name
 from cib.values.parameter_digests import WITH_REMOTE_NODES
 from crmd.events import ScheduleFailed
 from crmd.messages import ApplyCib, CibApplied
 from crmd.peer_messages import Order
 from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.orders import meta
+from crmd.recorded.graph_actions import meta
 from heartbeat.messages import Quorum
 from ipc.timers import TimerFired
 from lab.simulator.policy import PolicyProcess
 from lab.simulator.replacing import replaced
 from lrmd.messages import Operation, OrderStamp, outer_name
-from pengine.document.state import ClusterState
+from pengine.constants import PROMOTED
+from pengine.document.cluster_state import ClusterState
 from pengine.graph import BUNDLE_HOST, CRM_EVENT, RSC_OP, Graph
-from pengine.run import bundles
-from pengine.run.working import Node, Resource
 from pengine.scheduler import read_cluster, schedule
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import unpack
-from pengine.vocabulary import PROMOTED
+from pengine.working_set import bundles
+from pengine.working_set.cluster_model import Node, Resource
 from tests.conformance.staged_case import StagedCase, configure_what_agents_said, primitives, with_one_device
 
 NO_DATE = 1_800_000_000

@@ -11,16 +11,16 @@ from lxml import etree
 
 from cib.configuration import remote_nodes
 from cib.document import Document
-from cib.upgrade.present_form import upgrade_with_status
+from cib.upgrade.in_memory import upgrade_with_status
 from cib.values.attribute_names import base_name
 from lab.simulator.agents import AgentFault
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.stage import Stage
 from lrmd.messages import Operation, inner_name
-from pengine.run.working import Cluster, Resource
+from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
-from pengine.vocabulary import PRIMITIVE, PROMOTED
+from pengine.working_set.cluster_model import Cluster, Resource
 
 POWER = "staged-power"
 QUIET_MS = 3000

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from cib.access.lists import Access, Subject, access_for
+from cib.access.acls import Access, Subject, access_for
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests, query

@@ -9,10 +9,10 @@ from __future__ import annotations
 from lxml import etree
 
 from cib.values.parameter_digests import operation_digest, restart_digest
-from pengine.run.working import Cluster, Resource
 from pengine.status.cluster import read_cluster
 from pengine.status.digest_check import current_parameters
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster, Resource
 from tests.differential.configuration import NOW, Document
 
 _CHANGED = "0123456789abcdef0123456789abcdef"

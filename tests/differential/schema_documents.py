@@ -9,8 +9,9 @@ from __future__ import annotations
 import copy
 from random import Random
 
-from cib.grammar.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
-from cib.grammar.patterns import (
+from cib.tree.xml import Element, name_of, new_element
+from cib.validation.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
+from cib.validation.patterns import (
     NOT_ALLOWED,
     AttributePattern,
     ChoicePattern,
@@ -22,8 +23,7 @@ from cib.grammar.patterns import (
     Pattern,
     Value,
 )
-from cib.grammar.relax_ng import cib_grammar
-from cib.tree.xml import Element, name_of, new_element
+from cib.validation.relax_ng import cib_grammar
 
 _DEEPEST = 12
 _REPEATED = (0, 1, 1, 2)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from cib.upgrade.to_4 import upgrade_to_4
+from cib.upgrade.to_schema_4 import upgrade_to_4
 from tests.differential.decisions import PEER
 from tests.lab.kept_inputs import KeptInputs, as_for_peer, compare, meaning
 from tests.transcripts.pengine.clusters import build

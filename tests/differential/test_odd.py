@@ -14,7 +14,7 @@ from types import FrameType
 
 import pytest
 
-from pengine import bounds
+from pengine import limits
 from tests.differential.decisions import Refused, ask_ours
 from tests.differential.generate import generate
 from tests.differential.odd import spoil
@@ -114,7 +114,7 @@ def test_more_replicas_than_anybody_can_run_are_refused(tmp_path: Path) -> None:
 
 
 def test_colocations_that_form_too_many_loops_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bounds, "PREFERENCE_STEPS_MAX", 5000)  # a million take as long as a test may not
+    monkeypatch.setattr(limits, "PREFERENCE_STEPS_MAX", 5000)  # a million take as long as a test may not
     names = [f"r{number}" for number in range(12)]
     constraints = "".join(
         f'<rsc_colocation id="{one}-{other}" rsc="{one}" with-rsc="{other}" score="10"/>'

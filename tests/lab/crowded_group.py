@@ -7,19 +7,19 @@ import os
 import signal
 from pathlib import Path
 
-from heartbeat.corosync import library
-from heartbeat.corosync.handles import GroupHandle, Owner
+from heartbeat.corosync import library_bindings
+from heartbeat.corosync.connection_threads import GroupHandle, Owner
 
 SAID = [number.to_bytes(4) * (64 * 1024 if number % 3 else 1) for number in range(400)]
 
 
 async def main():
-    came, refused, joined, send = [], [], asyncio.Event(), library.Group.send
+    came, refused, joined, send = [], [], asyncio.Event(), library_bindings.Group.send
 
     def counting(group, data):
         return send(group, data) or refused.append(data)
 
-    library.Group.send = counting
+    library_bindings.Group.send = counting
     owner = Owner(asyncio.get_running_loop(), None, print)
     group = GroupHandle("crowded", owner, lambda _, data: came.append(data), lambda _: joined.set())
     group.begin()

@@ -10,7 +10,7 @@ from tests.manual import block
 
 NEEDED = ("sbin/corosync", "sbin/pacemakerd", "sbin/nginx", "bin/redis-server")
 MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
-WATCHES = ("host/adopting/", "crmsh/levels/adoption.py", "docs/user/from-pacemaker.md")
+WATCHES = ("host/adoption/", "crmsh/levels/cluster_adopt.py", "docs/user/from-pacemaker.md")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),
@@ -221,7 +221,7 @@ def test_booth_runs_on_while_its_site_comes_over() -> None:
         assert "Failed" not in site.do("crm_mon -1")
 
 
-@pytest.mark.long(seconds=70, watches=("host/adopting/co",))
+@pytest.mark.long(seconds=70, watches=("host/adoption/co",))
 def test_rings_of_ipv6_come_over() -> None:
     with machines() as site:
         for number, name in enumerate(site.names, start=1):
@@ -236,7 +236,7 @@ def test_rings_of_ipv6_come_over() -> None:
         assert site.do("cat /run/nginx.pid", serving) == before
 
 
-@pytest.mark.long(seconds=70, watches=("host/adopting/co",))
+@pytest.mark.long(seconds=70, watches=("host/adoption/co",))
 @pytest.mark.parametrize("has", ["only addresses", "no nodelist"])
 def test_a_ring_whose_file_tells_little_of_its_nodes_comes_over(has: str) -> None:
     with machines() as site:

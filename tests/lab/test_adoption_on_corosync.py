@@ -14,7 +14,7 @@ from tests.lab.test_adoption import COROSYNC_CONF, primitive, start_pacemaker
 from tests.manual import block
 
 MISSING = [name for name in ("corosync", "pacemakerd", "nginx") if not Path("/usr/sbin", name).exists()]
-WATCHES = ("host/adopting/", "crmsh/levels/adoption.py", "crmd/recorded/other_manager.py")
+WATCHES = ("host/adoption/", "crmsh/levels/cluster_adopt.py", "crmd/recorded/other_cluster_manager.py")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(2400),

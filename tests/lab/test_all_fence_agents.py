@@ -8,10 +8,10 @@ from xml.etree import ElementTree
 import pytest
 
 from manage.agents.metadata import agent_types, run_fence_agent
+from stonith.agent_metadata import MetadataError
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.device_registry import DeviceRegistry
 from stonith.events import DevicesChanged
-from stonith.metadata import MetadataError
 
 pytestmark = pytest.mark.lab
 

@@ -19,10 +19,10 @@ pytestmark = pytest.mark.lab
 
 WATCHES = (
     "lrmd/containers/",
-    "pengine/run/bundles.py",
+    "pengine/working_set/bundles.py",
     "crmd/dc/remote/",
-    "crmsh/caller/in_bundle.py",
-    "crmd/serving/machine_rights.py",
+    "crmsh/invocation/bundle_restrictions.py",
+    "crmd/serving/remote_node_permissions.py",
 )
 INSIDE = """#!/bin/sh
 state=$HA_RSCTMP/$OCF_RESOURCE_INSTANCE
@@ -226,7 +226,7 @@ location web-here web inf: node1
     assert failures(node) == []
 
 
-@pytest.mark.long(seconds=10, watches=("manage/configuration/images_check.py",))
+@pytest.mark.long(seconds=10, watches=("manage/configuration/bundle_image_check.py",))
 def test_verify_names_what_an_image_lacks(make_cluster: ClusterMaker) -> None:
     containers.require_podman()
     node = make_cluster(1).lab["node1"]
@@ -395,7 +395,7 @@ def test_a_replica_is_found_when_its_host_is_restarted_in_maintenance(make_clust
     assert [identity(host) for host in hosts] == ["", ""]
 
 
-@pytest.mark.long(seconds=90, watches=(*WATCHES, "docs/user/bundles.md", "pengine/placement/replica_roles.py"))
+@pytest.mark.long(seconds=90, watches=(*WATCHES, "docs/user/bundles.md", "pengine/placement/bundle_promotion.py"))
 @pytest.mark.parametrize("hosts", [3, 4], ids=["no-spare", "spare-host"])
 def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_cluster: ClusterMaker, hosts: int) -> None:
     containers.require_podman()

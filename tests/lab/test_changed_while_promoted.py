@@ -8,7 +8,7 @@ from tests.lab.conftest import KEYS, TestCluster, cib, ha_cf
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.long(seconds=15, watches=("lrmd/as_started.py", "pengine/transition/config_check.py"))
+@pytest.mark.long(seconds=15, watches=("lrmd/start_parameters.py", "pengine/transition/configuration_changes.py"))
 def test_a_promoted_resource_is_restarted_with_its_new_parameters():
     if reason := available():
         pytest.skip(f"the lab can't run here: {reason}")

@@ -11,7 +11,7 @@ from tests.lab.manual_service import give_service, install_by_apt, serves, start
 from tests.manual import block
 
 WATCHED = (
-    "docs/user/corosync.md", "host/corosync/", "host/joining/", "heartbeat/corosync/ring_files.py",
+    "docs/user/corosync.md", "host/corosync/", "host/joining/", "heartbeat/corosync/config_files.py",
     "crmsh/levels/corosync.py",
 )  # fmt: skip
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -190,7 +190,7 @@ def test_health_names_its_causes_and_a_second_link_lets_a_node_move() -> None:
         assert (starts(site), site.lab.fencings) == (1, [])
 
 
-@pytest.mark.long(seconds=170, watches=(*WATCHED, "packages/", "host/placing/"))
+@pytest.mark.long(seconds=170, watches=(*WATCHED, "packages/", "host/install/"))
 def test_restarts_and_an_upgrade_go_node_by_node() -> None:
     def daemons() -> list[str]:
         return site.everywhere("tr '\\0' ' ' </proc/$(systemctl show heartbeat -p MainPID --value)/cmdline")

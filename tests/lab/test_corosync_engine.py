@@ -10,13 +10,13 @@ import msgspec
 import pytest
 
 from heartbeat.messages import Status, StatusQuery
-from ipc.blocking import BlockingConnection
+from ipc.transport.blocking_client import BlockingConnection
 from lab.namespaces.journal import read, starts
 from lab.probe import boottime_ms
 from tests.lab.conftest import KEYS, RESOURCES, ha_cf
 
 pytestmark = pytest.mark.lab
-SHELL = ("heartbeat/corosync/", "heartbeat/daemon/on_corosync.py", "heartbeat/network/ring_links.py")
+SHELL = ("heartbeat/corosync/", "heartbeat/daemon/corosync_stack.py", "heartbeat/network/corosync_links.py")
 CONF = "/etc/corosync/corosync.conf"
 START = [sys.executable, "-Ic", "from heartbeat.corosync import service; service.start()"]
 MB = 1_000_000
@@ -63,7 +63,7 @@ def wait_whole(cluster):
     cluster.wait_running(on="node1", since=boottime_ms())
 
 
-@pytest.mark.long(seconds=12, watches=(*SHELL, "heartbeat/checks.py", "heartbeat/command.py"))
+@pytest.mark.long(seconds=12, watches=(*SHELL, "heartbeat/preflight_checks.py", "heartbeat/command.py"))
 def test_what_keeps_a_node_from_starting_is_named(make):
     node = make(1, fencing=False, start=False).lab["node1"]
     good = node.file(CONF).read_text()
@@ -255,7 +255,9 @@ def test_what_corosyncs_queue_does_not_take_is_sent_later_in_order(make):
     assert node.run([sys.executable, "-I", "-"], stdin=program).stdout.splitlines() == ["try again", "all in order"]
 
 
-@pytest.mark.long(seconds=15, watches=(*SHELL, "heartbeat/network/other_engine.py", "heartbeat/daemon/shell.py"))
+@pytest.mark.long(
+    seconds=15, watches=(*SHELL, "heartbeat/network/stack_mismatch.py", "heartbeat/daemon/base_daemon.py")
+)
 @pytest.mark.parametrize(("engine", "other"), [("corosync", "heartbeat"), ("heartbeat", "corosync")])
 def test_a_node_that_comes_with_another_engine_is_named_and_stops(make_cluster, engine, other):
     """The one that is there has quorum alone, as the new one would."""

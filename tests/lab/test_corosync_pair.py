@@ -16,7 +16,7 @@ from tests.lab.conftest import RESOURCES, TestCluster, cib, clusters
 from tests.manual import PAGES, block
 
 pytestmark = pytest.mark.lab
-WATCHES = ("heartbeat/corosync/node.py", "heartbeat/corosync/quorum.py", "heartbeat/corosync/views.py")
+WATCHES = ("heartbeat/corosync/node.py", "heartbeat/corosync/quorum.py", "heartbeat/corosync/membership.py")
 BOTH = ("node1", "node2")
 TOKEN_MS = 2000
 QUIET_S = 8
@@ -253,7 +253,7 @@ def test_with_a_quorum_device_who_comes_up_alone_serves_and_writes_only_by_force
         assert (pair.fenced, pair.writes("node2")) == (["node1"], False)
 
 
-@pytest.mark.long(seconds=40, watches=("crmsh/tools/dlm_stonith.py", "stonith/fenced_past.py"))
+@pytest.mark.long(seconds=40, watches=("crmsh/tools/dlm_stonith.py", "stonith/last_fencing_times.py"))
 def test_the_lock_manager_shares_the_fencing_of_a_failure_and_gets_another_for_a_later_one() -> None:
     with paired(device=False) as pair:
         lab = pair.lab

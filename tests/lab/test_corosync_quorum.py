@@ -21,7 +21,7 @@ needs_devices = pytest.mark.skipif(
     not (Path("/dev/fuse").exists() and shutil.which("corosync-qnetd")), reason="needs FUSE and corosync-qnetd"
 )
 SETTINGS = ("heartbeat/corosync/quorum_settings.py", "heartbeat/corosync/timeouts.py")
-WATCHDOG = (*SETTINGS, "heartbeat/corosync/minority_lease.py", "heartbeat/daemon/watchdog_feeder.py")
+WATCHDOG = (*SETTINGS, "heartbeat/corosync/watchdog_lease.py", "heartbeat/daemon/watchdog_feeder.py")
 PROMISE = "resets this node when it is cut off"
 
 

@@ -1,4 +1,6 @@
-"""The table of who may do what (`ipc.permissions`), walked on a live node by the people that it speaks of."""
+"""The table of who may do what (`ipc.access.permission_table`), walked on a live node by the people that it
+speaks of.
+"""
 
 import sys
 import time
@@ -6,7 +8,7 @@ from collections.abc import Callable
 
 import pytest
 
-from ipc.permissions import ACCESS_POINT_OF, ClientCategory, Privilege, Right, right
+from ipc.access.permission_table import ACCESS_POINT_OF, ClientCategory, Privilege, Right, right
 from lab.namespaces.lab import Lab
 from tests.lab.conftest import ClusterMaker
 from tests.lab.people import add_people, run_as
@@ -25,7 +27,7 @@ LISTS = """<acls>
 SAY = """
 import asyncio, sys
 from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.supervision import Attach
 from lrmd.messages import *
 import msgspec
@@ -146,8 +148,11 @@ def test_everybody_may_do_what_the_table_says_and_nothing_else(make_cluster: Clu
     walk("member", list(ACCESS_POINT_OF), ClientCategory.MEMBER)
     node.run(["crm", "configure", "property", "enable-acl=true"])
     for name, who in {
-        "hacluster": ClientCategory.HACLUSTER, "listed": ClientCategory.LISTED, "unlisted": ClientCategory.UNLISTED, "plain": ClientCategory.OTHER,
-    }.items():  # fmt: skip
+        "hacluster": ClientCategory.HACLUSTER,
+        "listed": ClientCategory.LISTED,
+        "unlisted": ClientCategory.UNLISTED,
+        "plain": ClientCategory.OTHER,
+    }.items():
         walk(name, list(ACCESS_POINT_OF), who)
     alice = {"CIB_server": node.address, "CIB_user": "alice", "CIB_passwd": "secret", "CIB_ca_file": "/etc/ca.pem"}
     for deed in ACCESS_POINT_OF:

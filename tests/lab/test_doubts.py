@@ -31,7 +31,9 @@ def patient():
         cluster.close()
 
 
-@pytest.mark.long(seconds=20, watches=("lrmd/registry.py", "crmd/dc/register.py", "crmd/member/follower.py"))
+@pytest.mark.long(
+    seconds=20, watches=("lrmd/resource_registry.py", "crmd/dc/node_states.py", "crmd/member/follower.py")
+)
 def test_a_disk_and_an_address_that_were_taken_by_hand_while_the_software_was_stopped_are_found(patient):
     lab = patient.lab
     for node in lab.nodes.values():
@@ -70,7 +72,8 @@ def test_a_disk_and_an_address_that_were_taken_by_hand_while_the_software_was_st
 
 
 @pytest.mark.long(
-    seconds=50, watches=("heartbeat/supervision/", "ipc/patience.py", "lrmd/running_agents.py", "crmd/dc_term.py")
+    seconds=50,
+    watches=("heartbeat/supervision/", "ipc/pause_aware_timeout.py", "lrmd/running_agents.py", "crmd/dc_term.py"),
 )
 def test_a_node_that_stands_still_for_less_than_deadtime_loses_nothing(patient):
     lab = patient.lab

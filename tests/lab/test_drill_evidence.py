@@ -13,7 +13,7 @@ from tests.lab.test_bundles import wait_for_roles
 from tests.lab.test_drill_comes_true import AGENTS, OCF
 from tests.lab.test_real_drill import begin, crm
 
-WATCHED = ("manage/replication", "manage/drill/real", "manage/actions/inspection.py", "crmd/daemon/inspector.py")
+WATCHED = ("manage/replication", "manage/drill/live", "manage/actions/node_inspection.py", "crmd/daemon/inspector.py")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=150, watches=WATCHED)]
 
 PROGRAMS = ("/bin/bash", "/usr/bin/redis-server", "/usr/bin/redis-cli", "/usr/bin/getent")
@@ -36,7 +36,7 @@ location primary dbs role=Promoted 1000: guest1
 location inside service 1000: guest1
 location vm-home vm 100: node1
 """
-INSPECT_GUEST = """from manage.actions.inspection import inspect_node
+INSPECT_GUEST = """from manage.actions.node_inspection import inspect_node
 from manage.backend import LiveBackend
 print(inspect_node(LiveBackend().parsed(), "guest1", "replication", b'{"socket": "/none", "config": "/none"}').out)"""
 

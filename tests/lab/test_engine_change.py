@@ -10,7 +10,7 @@ from tests.lab.test_adoption_on_corosync import done_since, tempt
 from tests.lab.test_backup import FILE, back_up, fresh
 from tests.manual import block
 
-WATCHES = ("host/adopting/engine", "crmsh/levels/cluster_engine.py")
+WATCHES = ("host/adoption/engine", "crmsh/levels/cluster_engine.py")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
@@ -100,7 +100,7 @@ def test_a_change_that_breaks_off_is_taken_back_or_finished() -> None:
         assert done_since(site, before) == []
 
 
-@pytest.mark.long(seconds=300, watches=("host/placing/", "heartbeat/heartbeat.service", "host/backups/"))
+@pytest.mark.long(seconds=300, watches=("host/install/", "heartbeat/heartbeat.service", "host/backups/"))
 def test_a_node_on_corosync_follows_its_unit_and_comes_back_from_a_backup() -> None:
     def resets() -> list[str]:
         return [node for node, _, what in done_since(site, before) if what == "power-off"]

@@ -15,7 +15,7 @@ import pytest
 from lab.namespaces.lab import available
 from lrmd.agent_processes import AgentProcesses
 from lrmd.classes.agent_class import Launch
-from lrmd.containers import first_process
+from lrmd.containers import init_process
 from lrmd.containers.confinement import control_groups
 
 pytestmark = pytest.mark.lab
@@ -81,7 +81,7 @@ class Executor:
 
     def begin(self, action: str, agent: str = "Agent") -> int:
         identity = "unknown"
-        if first := first_process.load_cached(self.place / "note"):
+        if first := init_process.load_cached(self.place / "note"):
             identity = first.identity
             first.close()
         words = ("b-podman-0", str(self.place), f"{self.place}/note", identity, f"lab/{agent}", action)

@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from ipc.units import Milliseconds, WallSeconds
+from ipc.time_units import Milliseconds, WallSeconds
 from lrmd.messages import AgentName, Operation
 from manage.agents.agent_process import run_agent_locally
+from stonith.agent_metadata import parse_metadata
 from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,
@@ -24,7 +25,6 @@ from stonith.events import (
     RunAgent,
 )
 from stonith.fencer import Fencer
-from stonith.metadata import parse_metadata
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(not shutil.which("fence_dummy"), reason="fence-agents is missing")]
 
@@ -92,7 +92,7 @@ def test_sbd_tells_the_node_through_the_disk_to_reset_itself(disk: str) -> None:
     assert slots.split()[:3] == ["0", "node2", "reset"]
 
 
-@pytest.mark.long(seconds=35, watches=("stonith/attempt.py", "stonith/device_registry.py"))
+@pytest.mark.long(seconds=35, watches=("stonith/fencing_attempt.py", "stonith/device_registry.py"))
 def test_a_message_may_take_longer_than_the_agent_would_wait_by_itself(disk: str) -> None:
     for words in (["-1", "16", "-4", "32", "create"], ["allocate", "node2"]):
         subprocess.run(["sbd", "-d", disk, *words], capture_output=True, check=True)

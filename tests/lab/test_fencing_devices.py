@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from ipc.complaint import fence_agent_error
+from ipc.text.fence_agent_errors import fence_agent_error
 from manage.agents import agent_process
 from manage.certificates import issue, make_ca
 from stonith.device import Device

@@ -112,7 +112,7 @@ def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> N
     assert serves(site, but_on=lost, on=other) == other
 
 
-@pytest.mark.long(seconds=200, watches=(*WATCHED, "ipc/complaint.py"))
+@pytest.mark.long(seconds=200, watches=(*WATCHED, "ipc/text/fence_agent_errors.py"))
 def test_a_password_that_was_changed_at_the_board_is_found_by_health_and_its_advice_mends_it(site: Site) -> None:
     board = f"ip={BOARDS['node2']} username=admin password=secret pcmk_host_list=node2"
     site.configure(f"primitive board stonith:fence_ipmilan {board} op monitor interval=5s timeout=40s\n")

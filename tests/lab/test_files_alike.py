@@ -38,7 +38,11 @@ def start(lab: Lab) -> str:
 
 @pytest.mark.long(
     seconds=60,
-    watches=("heartbeat/config/alike.py", "heartbeat/config/ha_cf_editing.py", "host/health/members_alike.py"),
+    watches=(
+        "heartbeat/config/cluster_wide_settings.py",
+        "heartbeat/config/ha_cf_editing.py",
+        "host/health/node_consistency.py",
+    ),
 )
 def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
     if reason := available():

@@ -7,7 +7,7 @@ import pytest
 from lab.probe import boottime_ms
 from tests.lab.conftest import ClusterMaker, TestCluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=20, watches=("manage/importing/cman/",))]
+pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=20, watches=("manage/importers/cman/",))]
 
 INIT_SCRIPT = """#!/bin/sh
 file=/run/${0##*/}.pid

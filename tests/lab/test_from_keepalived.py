@@ -11,7 +11,7 @@ from tests.manual import block
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=120, watches=("manage/importing/", "ocf/track.py", "ocf/vmac.py", "ocf/routing.py")),
+    pytest.mark.long(seconds=120, watches=("manage/importers/", "ocf/track.py", "ocf/vmac.py", "ocf/routing.py")),
 ]
 ADDRESS, MAC = "172.16.20.100", "00:00:5e:00:01:33"
 TELL = '#!/bin/sh\necho "$(id -un) $*" >>/var/log/told\n'

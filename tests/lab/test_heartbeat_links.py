@@ -14,8 +14,8 @@ import msgspec
 import pytest
 
 from heartbeat.messages import Status, StatusQuery
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 from lab.namespaces.node import HANGS_S
 from tests.unit.heartbeat.fake_child import TICK_VARIABLE
 

@@ -111,7 +111,7 @@ def test_names_ping_addresses_and_the_arbiter_are_of_ipv6() -> None:
                 third.kill()
 
 
-@pytest.mark.long(seconds=20, watches=(*WATCHES, "heartbeat/checks.py"))
+@pytest.mark.long(seconds=20, watches=(*WATCHES, "heartbeat/preflight_checks.py"))
 def test_the_last_ipv4_link_goes_only_after_the_last_released_member(tmp_path: Path) -> None:
     try:
         commands = released.make(tmp_path, released.EARLY_RELEASES[-1])

@@ -13,7 +13,9 @@ from tests.lab.wizard_pages import page
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),
-    pytest.mark.long(seconds=70, watches=("manage/wizards/data/kdump.toml", "manage/wizards/levels.py", "stonith/")),
+    pytest.mark.long(
+        seconds=70, watches=("manage/wizards/data/kdump.toml", "manage/wizards/fencing_levels.py", "stonith/")
+    ),
 ]
 UNIT = "/etc/systemd/system/fence-kdump-send.service"
 CRASH_KERNEL = "echo crashkernel=384M-:128M >/run/cmdline; mount --bind /run/cmdline /proc/cmdline"

@@ -43,7 +43,7 @@ def configure(lab, preferred, nodes=""):
 
 
 @pytest.mark.long(
-    seconds=60, watches=("heartbeat/heartbeat.service", "heartbeat/last_words.py", "heartbeat/daemon/after_exit.py")
+    seconds=60, watches=("heartbeat/heartbeat.service", "heartbeat/last_words.py", "heartbeat/daemon/crash_cleanup.py")
 )
 def test_a_killed_unit_stops_its_resources_and_reports_a_failed_stop():
     with Lab.create(["node1"], Node) as lab:

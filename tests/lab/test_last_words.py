@@ -36,7 +36,7 @@ def test_services_move_when_they_are_stopped_and_not_when_deadtime_is_over(make_
     assert "Nothing runs on node1 any more" in cluster.lab["node2"].file("/var/log/ha-log").read_text(errors="replace")
 
 
-@pytest.mark.long(seconds=40, watches=("heartbeat/last_words.py", "heartbeat/daemon/after_exit.py"))
+@pytest.mark.long(seconds=40, watches=("heartbeat/last_words.py", "heartbeat/daemon/crash_cleanup.py"))
 @pytest.mark.both_engines(seconds=45)
 def test_after_exit_stops_the_services_and_informs_the_peer(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, fencing=False, start=False)

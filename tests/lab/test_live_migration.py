@@ -73,7 +73,8 @@ class Hosts:
 
 
 @pytest.mark.long(
-    seconds=15, watches=("pengine/status/migration_history.py", "pengine/transition/announcements.py", "crmd/recorded/")
+    seconds=15,
+    watches=("pengine/status/migration_history.py", "pengine/transition/migration_announcements.py", "crmd/recorded/"),
 )
 @pytest.mark.parametrize("target", ["of today", "released"])
 def test_a_live_migration_ends_in_one_place(target, tmp_path, request):

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from host.placing.system_files import settings
-from ipc.distribution import DEBIAN
+from host.install.system_files import settings
+from ipc.system.linux_distribution import DEBIAN
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.remote_machines import add_machine
 from tests.lab import released
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.lab
 OPEN_FILES = ["sh", "-c", "readlink /proc/[0-9]*/fd/* || true"]
 
 
-@pytest.mark.long(seconds=40, watches=("host/log_rotation.py", "host/placing/system_files.py", "ipc/output.py"))
+@pytest.mark.long(seconds=40, watches=("host/log_rotation.py", "host/install/system_files.py", "ipc/log/rotation.py"))
 def test_rotation_reopens_all_logs_and_applies_no_edit(tmp_path_factory):
     if reason := available() or ("" if shutil.which("logrotate") else "logrotate is missing"):
         pytest.skip(f"the lab can't run here: {reason}")

@@ -13,10 +13,10 @@ from tests.lab.debian_site import Site, machines
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
 WATCHED = (
-    "host/placing/",
+    "host/install/",
     "packages/",
     "heartbeat/heartbeat.service",
-    "heartbeat/by_systemd.py",
+    "heartbeat/systemd_unit.py",
     "heartbeat/command.py",
 )
 INFO = Path("/var/lib/dpkg/info")

@@ -200,7 +200,7 @@ def transitions(lab: Lab) -> str:
     return "".join(node.run(["crm", "history", "transitions"]).stdout for node in lab.nodes.values())
 
 
-@pytest.mark.long(seconds=20, watches=("host/health/surroundings.py", "heartbeat/views/view_change.py"))
+@pytest.mark.long(seconds=20, watches=("host/health/node_inspection.py", "heartbeat/views/membership_change.py"))
 def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
     lab = doors.lab
 
@@ -278,7 +278,7 @@ def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
     assert lab["node1"].run(["crm", "cluster", "run", "true", "node2"], check=False).returncode == 1
 
 
-@pytest.mark.long(seconds=25, watches=("console/answers/metrics.py", "host/health/links.py"))
+@pytest.mark.long(seconds=25, watches=("console/view_models/metrics.py", "host/health/links.py"))
 @pytest.mark.skipif(not shutil.which("ha_cluster_exporter"), reason="Debian: prometheus-hacluster-exporter")
 def test_metrics_have_each_line_of_the_exporter(doors: Doors) -> None:
     lab, node = doors.lab, doors.node

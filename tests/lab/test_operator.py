@@ -34,7 +34,7 @@ def test_all_nodes_can_be_stopped_at_the_same_moment_and_started_again(make_clus
     assert cluster.lab.fencings == []
 
 
-@pytest.mark.long(seconds=17, watches=("crmd/advice.py",))
+@pytest.mark.long(seconds=17, watches=("crmd/notices.py",))
 def test_a_node_that_is_alone_says_what_it_runs_on_and_what_it_waits_for(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     node = cluster.lab["node1"]

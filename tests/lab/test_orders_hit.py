@@ -15,7 +15,9 @@ from tests.lab.test_remote_clients import said
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long(seconds=30, watches=("manage/actions/restarting.py", "crmsh/levels/dry_run.py", "crmsh/caller/")),
+    pytest.mark.long(
+        seconds=30, watches=("manage/actions/restarting.py", "crmsh/levels/dry_run.py", "crmsh/invocation/")
+    ),
 ]
 
 CONFIGURATION = """

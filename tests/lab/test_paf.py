@@ -113,7 +113,7 @@ def site() -> Iterator[Site]:
         yield site
 
 
-@pytest.mark.long(seconds=70, watches=("crmd/dc/private_changes.py", "crmsh/tools/resource_values.py"))
+@pytest.mark.long(seconds=70, watches=("crmd/dc/private_attribute_updates.py", "crmsh/tools/resource_values.py"))
 def test_it_replicates_fails_over_and_comes_back(site: Site) -> None:
     lab = site.lab
     assert site.wait_replicating(*NAMES) == "node1"

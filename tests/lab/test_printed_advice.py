@@ -5,7 +5,7 @@ from contextlib import closing, contextmanager
 
 import pytest
 
-from host.joining.new_cluster import authkeys
+from host.joining.initial_config import authkeys
 from lab.namespaces import corosync
 from lab.namespaces.lab import Lab, available
 from tests.lab.conftest import TestCluster, cib

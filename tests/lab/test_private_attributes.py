@@ -13,7 +13,11 @@ from tests.lab.conftest import KEYS, ha_cf
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
 NAMES = ["node1", "node2"]
-WATCHES = ("crmd/dc/private_changes.py", "crmd/serving/private_requests.py", "crmsh/tools/attrd_updater.py")
+WATCHES = (
+    "crmd/dc/private_attribute_updates.py",
+    "crmd/serving/private_attribute_requests.py",
+    "crmsh/tools/attrd_updater.py",
+)
 DEBIANS_CRM = Path("/usr/sbin/crm")
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
 <cluster_property_set id="o"><nvpair id="o-s" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
@@ -143,7 +147,7 @@ def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path
         assert nodes.do("node1", "attrd_updater -n lsn -Q -q") == "3"
 
 
-@pytest.mark.long(seconds=25, watches=("cib/typed/transient.py", "crmd/dc/register.py"))
+@pytest.mark.long(seconds=25, watches=("cib/typed/transient_node_attributes.py", "crmd/dc/node_states.py"))
 @pytest.mark.skipif(not DEBIANS_CRM.exists(), reason="needs Debian's crmsh")
 def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_deleted(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
@@ -158,7 +162,7 @@ def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_delet
             assert not nodes.in_cib("node2", "standby")
 
 
-@pytest.mark.long(seconds=30, watches=(*WATCHES, "crmsh/tools/crm_attribute.py", "crmsh/tools/background_view.py"))
+@pytest.mark.long(seconds=30, watches=(*WATCHES, "crmsh/tools/crm_attribute.py", "crmsh/tools/crm_mon_daemon.py"))
 def test_the_tools_answer_agents_as_those_expect_it(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()

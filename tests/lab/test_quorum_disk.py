@@ -21,7 +21,7 @@ def quoted(preview: str, beginning: str) -> list[str]:
     return re.findall(r"(?<!\w)'(.*?)'(?!\w)", remark)
 
 
-@pytest.mark.long(seconds=90, watches=("manage/importing/cman/quorum_disk.py",))
+@pytest.mark.long(seconds=90, watches=("manage/importers/cman/quorum_disk.py",))
 def test_an_arbiter_or_an_address_takes_the_place_of_its_vote() -> None:
     with machines(3, packages=["openssh-server"]) as site:
         site.allow_ssh()

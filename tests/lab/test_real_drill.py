@@ -16,7 +16,7 @@ from tests import manual
 from tests.lab import debian_site, test_bundles
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 
-WATCHED = ("manage/drill/real", "crmd/drill_mark.py", "crmd/dc/drill_watch.py", "crmd/daemon/drill_undo.py")
+WATCHED = ("manage/drill/live", "crmd/drill_mark.py", "crmd/dc/abandoned_drills.py", "crmd/daemon/drill_undo.py")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=60, watches=WATCHED)]
 
 ADDRESS = "172.16.20.50"

@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 import pytest
 
 from cib.document import Document
-from crmsh.tools.membership_words import convert_timestamps
+from crmsh.tools.legacy_node_state import convert_timestamps
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
 from lab.namespaces.settled import ALARMS

@@ -18,8 +18,8 @@ pytestmark = pytest.mark.lab
 WAIT_S = 60
 START = "op start timeout=5s"
 """So long each member tries a machine that was fenced."""
-SHELL = ("remoted/", "crmd/daemon/machine_", "crmd/daemon/link_stream.py")
-CORES = ("crmd/member/connections.py", "crmd/dc/remote/")
+SHELL = ("remoted/", "crmd/daemon/machine_", "crmd/daemon/remote_node_stream.py")
+CORES = ("crmd/member/remote_connections.py", "crmd/dc/remote/")
 KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 
 
@@ -215,7 +215,7 @@ def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
     assert (asking.communicate(timeout=WAIT_S)[1], asking.returncode) == ("", 0)
 
 
-@pytest.mark.long(seconds=10, watches=(*SHELL, "ipc/secret_files.py"))
+@pytest.mark.long(seconds=10, watches=(*SHELL, "ipc/access/secret_files.py"))
 def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
     site = make_site()
     site.here("crm -w resource stop web")

@@ -12,12 +12,12 @@ pytestmark = pytest.mark.lab
 
 # ruff: noqa: F811
 FILES = "/etc/ha.d/machines"
-ROTATION = ("host/joining/authority_rotation.py", "manage/actions/remote_machines.py", "crmsh/levels/key_rotation.py")
+ROTATION = ("host/joining/ca_rotation.py", "manage/actions/remote_node_certificates.py", "crmsh/levels/key_rotation.py")
 KNOCK = """
 import pathlib, socket, sys, msgspec
-from crmd.remote_access.machines import member_context
+from crmd.remote_access.remote_node_certificates import member_context
 from crmd.remote_messages import Knock
-from ipc.frames import encode_frame
+from ipc.transport.framing import encode_frame
 link = member_context(pathlib.Path(sys.argv[1])).wrap_socket(socket.create_connection(("db7", 3121)))
 link.sendall(encode_frame(msgspec.msgpack.encode(Knock())))
 assert b"Here" in link.recv(100)

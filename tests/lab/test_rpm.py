@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from host.placing.diversions import OWN_LIST
+from host.install.diversions import OWN_LIST
 from tests.lab import debian_package
 from tests.lab.debian_package import PYTHON
 from tests.lab.debian_site import Site, machines
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
 from tests.manual import Block, block, inline
 
-WATCHED = ("packages/", "host/placing/", "docs/user/installation.md")
+WATCHED = ("packages/", "host/install/", "docs/user/installation.md")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(2400),

@@ -165,7 +165,7 @@ def test_the_agents_calls_get_the_answers_of_pacemaker(site: HanaSite) -> None:
     site.wait("n2 has itself fenced", lambda: [name for _, _, name in site.lab.fencings] == ["n2"])
 
 
-@pytest.mark.long(seconds=45, watches=("crmsh/tools/crm_attribute.py", "host/placing/"))
+@pytest.mark.long(seconds=45, watches=("crmsh/tools/crm_attribute.py", "host/install/"))
 def test_the_hooks_get_the_answers_that_they_decide_by(site: HanaSite) -> None:
     """susHanaSR, and what SAPHanaSR-hookHelper calls as root for susTkOver and susChkSrv."""
     may_take_over = "/usr/sbin/crm_attribute -n hana_ha1_sra -G -t reboot -q 2>/dev/null; echo $?"

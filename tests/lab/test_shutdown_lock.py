@@ -10,7 +10,7 @@ from tests.lab.test_maintenance import running_on
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.long(seconds=25, watches=("crmd/recorded/shutdown_locks.py", "crmd/dc/register.py"))
+@pytest.mark.long(seconds=25, watches=("crmd/recorded/shutdown_locks.py", "crmd/dc/node_states.py"))
 def test_services_wait_for_their_node_unless_somebody_gives_the_lock_up(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab, other = cluster.lab, cluster.lab["node2"]

@@ -17,7 +17,8 @@ MEASURED = "/var/lib/pacekeeper/times.json"
 
 
 @pytest.mark.long(
-    seconds=40, watches=("heartbeat/daemon/time_meter.py", "manage/actions/timing.py", "docs/user/timing.md")
+    seconds=40,
+    watches=("heartbeat/daemon/latency_meter.py", "manage/actions/heartbeat_timing.py", "docs/user/timing.md"),
 )
 def test_a_pause_is_measured_and_told_and_the_deadtime_that_it_allows_is_set_while_all_goes_on(make_cluster):
     cluster = make_cluster(3, start=False)

@@ -11,7 +11,7 @@ from tests.lab.wizard_pages import Page, page
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=90, watches=("manage/wizards/", "ocf/web_server.py", "ocf/apache.py", "ocf/nginx.py")),
+    pytest.mark.long(seconds=90, watches=("manage/wizards/", "ocf/lib/web_server.py", "ocf/apache.py", "ocf/nginx.py")),
 ]
 ADDRESS, DISK = "192.0.2.10", "/dev/sdb1"
 AS_IN_THE_EXAMPLES = {

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from manage.wizards.definition import all_parameters, load
-from manage.wizards.describing import page_text
+from manage.wizards.descriptions import page_text
 
 
 @dataclass(frozen=True)

@@ -11,9 +11,9 @@ from lab.simulator.scenario import primitive
 from lab.simulator.stage import DEVICE, Stage
 from lrmd.messages import inner_name
 from manage.actions.move_and_ban import check_move, move
+from manage.common.language_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.status.activity import active_nodes
+from manage.status.queries import active_nodes
 from pengine.scheduler import schedule
 from pengine.unpack import unpack_element
 

@@ -26,7 +26,9 @@ def test_a_seed_holds_all_promises(number):
     assert run_seed(ON_COROSYNC[number]).broken == ""
 
 
-@pytest.mark.long(seconds=30, watches=("heartbeat/corosync/", "heartbeat/layer.py", "lab/simulator/corosync/"))
+@pytest.mark.long(
+    seconds=30, watches=("heartbeat/corosync/", "heartbeat/messaging_layer.py", "lab/simulator/corosync/")
+)
 @pytest.mark.timeout(0)
 def test_seeds_hold_all_promises_and_reach_everything():
     results = run_many(fresh(2000, ON_COROSYNC) if FULL else ON_COROSYNC[4:100], os.cpu_count() or 2, None)

@@ -10,7 +10,7 @@ from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.third_party import ARBITER
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
-from manage.drill.votes import corosync_votes
+from manage.drill.quorum import corosync_votes
 from tests.simulation.scripted_ring import ScriptedRing
 from tests.unit.heartbeat.corosync.test_quorum_settings import DEVICE, conf
 

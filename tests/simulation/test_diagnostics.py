@@ -4,15 +4,15 @@ from functools import partial
 
 import pytest
 
-from console.answers.findings import health
-from console.answers.resource_details import resource_details
 from console.document_source import FileOrigin
-from console.picture import SnapshotCache
+from console.snapshot import SnapshotCache
+from console.view_models.findings import health
+from console.view_models.resource_details import resource_details
 from crmd.messages import CleanupResource
 from lab.simulator import agents
 from lab.simulator.scenario import connection, primitive
 from lrmd.events import AgentExited
-from manage.status.served import read_status_with_services
+from manage.status.service_status import read_status_with_services
 from tests.simulation.diagnosed_cluster import KINDS, Kind, cluster, saved
 from tests.unit.crmsh.shell import run
 

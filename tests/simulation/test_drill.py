@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from cib.document import Document
-from crmd.incidents.starts import Starts, Timed
+from crmd.incidents.operation_timings import Starts, Timed
 from crmd.messages import FencingChecked
 from heartbeat.config.corosync_conf import parse
 from heartbeat.messages import NO_QUORUM, LinkStatus, Status
@@ -15,7 +15,7 @@ from lab.simulator.stage import Stage
 from manage.drill import text
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
-from manage.drill.votes import Votes, corosync_votes
+from manage.drill.quorum import Votes, corosync_votes
 from stonith.messages import DeviceAnswer
 from tests.simulation.test_remote_nodes import REMOTES, running
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster

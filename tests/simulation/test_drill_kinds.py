@@ -8,8 +8,8 @@ from lab.simulator.stage import Stage
 from manage.drill import text
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
-from manage.drill.real.clients import plan_probes
-from manage.drill.real.readiness import readiness, unsupported
+from manage.drill.live.client_probes import plan_probes
+from manage.drill.live.preflight import readiness, unsupported
 from tests.simulation.test_bundle_primary import Site, bundle, location
 from tests.simulation.test_drill import NOW, document_of
 from tests.simulation.test_remote_nodes import MEMBERS, cib, running

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.promises.fencing import CHAIN_MAX, KNOWN_MS, FencingWatch
 from lab.simulator.scenario import Scenario

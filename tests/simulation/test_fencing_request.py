@@ -6,7 +6,7 @@ import pytest
 
 from crmd.client import ClientError
 from crmd.messages import Failed, Fence, FenceHistory
-from manage.actions import fencing_now
+from manage.actions import fence_node
 from tests.simulation.remote_stage import cluster
 
 pytestmark = pytest.mark.simulation
@@ -36,23 +36,23 @@ class ClientOnC:
 def stage(monkeypatch):
     stage = cluster()
     clock = SimpleNamespace(time=lambda: 1_700_000_000, sleep=lambda seconds: stage.run(int(seconds * 1000)))
-    monkeypatch.setattr(fencing_now, "time", clock)
-    monkeypatch.setattr(fencing_now, "_OUTCOME_S", 10)
+    monkeypatch.setattr(fence_node, "time", clock)
+    monkeypatch.setattr(fence_node, "_OUTCOME_S", 10)
     return stage
 
 
 @pytest.mark.parametrize("device_reports_after_ms", [0, 5000])
 def test_fencing_the_dc_succeeds(stage, device_reports_after_ms):
     stage.fence_report_ms = device_reports_after_ms
-    assert fencing_now.request_fencing(ClientOnC(stage), "a") == "a was fenced (reboot) by fence"
+    assert fence_node.request_fencing(ClientOnC(stage), "a") == "a was fenced (reboot) by fence"
 
 
 def test_an_earlier_fencing_does_not_confirm_a_request_whose_reply_is_lost(stage):
     client = ClientOnC(stage)
-    fencing_now.request_fencing(client, "r2")
+    fence_node.request_fencing(client, "r2")
     stage.settle()
     stage.fence_ok = False
     stage.at(50, lambda: stage.kill_controller("a"))
 
     with pytest.raises(ClientError, match=r"could not be fenced|unknown whether"):
-        fencing_now.request_fencing(client, "r2")
+        fence_node.request_fencing(client, "r2")

@@ -17,7 +17,7 @@ from lab.simulator.incidents.oracle import Episode, Tally
 from lab.simulator.scenario import connection, primitive
 from lab.simulator.stage import DEVICE, Stage
 from lab.simulator.world import BOOT_OFFSET_MS
-from pengine.causes import timeline, tracing
+from pengine.causes import input_history, tracing
 from tests.simulation.remote_stage import location
 
 pytestmark = pytest.mark.simulation
@@ -100,7 +100,7 @@ def test_a_move_names_its_author_and_includes_dependent_services():
 
 def test_changes_that_are_observed_together_are_not_blamed_on_the_last_author(monkeypatch):
     site = Site()
-    monkeypatch.setattr(timeline, "RESOURCES_PER_SECOND", 0)
+    monkeypatch.setattr(input_history, "RESOURCES_PER_SECOND", 0)
     site.decoy()
     site.add("constraints", location("db", "b", 1))
     site.add("constraints", location("db", "a", 500))

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from crmd.incidents.last_drill import DrillAnswer
 from manage.drill.evidence import Evidence
-from manage.drill.worsening import NightlyDrill, archived_versions, is_worse
+from manage.drill.regressions import NightlyDrill, archived_versions, is_worse
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 NOW = 1_700_000_000

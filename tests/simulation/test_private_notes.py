@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmd.dc.private_changes import PrivateChanges
+from crmd.dc.private_attribute_updates import PrivateChanges
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.messages import CleanupResource
 from lab.simulator.private_notes import private_notes

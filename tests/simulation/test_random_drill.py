@@ -14,22 +14,22 @@ import pytest
 
 from cib.configuration import ConfiguredResource
 from cib.tree.xml import to_line
-from crmd.incidents.starts import Timed
+from crmd.incidents.operation_timings import Timed
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from ipc.directories import CONFIG_VARIABLE
+from ipc.files.node_directories import CONFIG_VARIABLE
 from lab.drill.__main__ import answers
 from lab.drill.needs import needs_of
 from manage.backend import FileBackend
+from manage.common.failure import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.drill import random_drill, random_text
 from manage.drill.random_drill import Tally
 from manage.drill.random_messages import Event, Finding, Played, Request, Unplayable
-from manage.ground.failure import Failure
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import fill
 from manage.wizards.definition import all_parameters, load, names
-from manage.wizards.filling import fill
-from manage.wizards.placing import apply_wizard
 from tests import manual
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run

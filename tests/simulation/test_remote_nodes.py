@@ -4,8 +4,8 @@ import pytest
 
 from cib.requests import Request
 from cib.values.parameter_digests import FEATURE_SET, WITH_REMOTE_NODES
-from crmd.dc.execution import Execution
-from crmd.member.pings import Pings
+from crmd.dc.action_execution import Execution
+from crmd.member.reachability_probes import Pings
 from crmd.messages import ApplyCib, CleanupResource, Fence
 from crmd.peer_messages import RemoteState
 from heartbeat.supervision.supervisor import HANG_MS

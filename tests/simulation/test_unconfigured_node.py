@@ -3,7 +3,7 @@
 import pytest
 
 from cib.settings import set_property
-from cib.typed.initial import empty_document, is_unconfigured
+from cib.typed.empty_cib import empty_document, is_unconfigured
 from crmd.messages import ApplyCib
 from lab.simulator.stage import Stage
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from heartbeat.messages import HeartbeatToController, QuorumChanged, ViewInstalled, ViewLost
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from tests.unit.heartbeat.cluster import Cluster
 
 FILES = sorted((Path(__file__).parent / "membership").glob("*.txt"))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from ipc.distribution import DEBIAN, FAMILIES, FEDORA, RHEL, SUSE, UBUNTU, family_of
+from ipc.system.linux_distribution import DEBIAN, FAMILIES, FEDORA, RHEL, SUSE, UBUNTU, family_of
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,8 @@
 """Delays the first use of remote nodes, guests and bundles until no older member could become DC unaware of them.
 
-All members must support them, and the configuration must declare their use (`crmd.recorded.remote_use`). In a two-node
-cluster, either node may continue alone with the CIB on its disk. A remote node survives the fencing of the other
-member, so both members must have stored the declaration.
+All members must support them, and the configuration must declare their use (`crmd.recorded.remote_feature_set`). In a
+two-node cluster, either node may continue alone with the CIB on its disk. A remote node survives the fencing of the
+other member, so both members must have stored the declaration.
 
 The reasons in `NOT_YET_USED` are stored in the CIB and compared, so their text must not change.
 """
@@ -14,7 +14,7 @@ from cib.requests import Request
 from cib.typed.status_view import remote_states
 from crmd.dc.join import Join
 from crmd.peer_messages import REMOTE_NODES
-from crmd.recorded import remote_use
+from crmd.recorded import remote_feature_set
 from crmd.recorded.cib_view import CibView
 from heartbeat.messages import Quorum
 
@@ -35,26 +35,26 @@ class FirstUse:
     def upkeep(self, quorum: Quorum) -> list[Request]:
         """Return the updates to the declaration that must be stored before the next scheduler run."""
         cib = self._cib
-        is_declared, version = remote_use.is_declared(cib), cib.document.version.configuration
+        is_declared, version = remote_feature_set.is_declared(cib), cib.document.version.configuration
         if not quorum.config_writes or version == self._asked_at or is_declared == self._is_configured():
             return []
         is_wanted = self._is_up() or not (is_declared or self._obstacle())
         if is_wanted == is_declared:
             return []
         self._asked_at = version
-        return remote_use.declare(in_use=is_wanted)
+        return remote_feature_set.declare(in_use=is_wanted)
 
     @property
     def why_not(self) -> str:
         """The reason why remote nodes and bundles cannot be started yet, or an empty string."""
-        if remote_use.is_declared(self._cib) or not self._is_configured():
+        if remote_feature_set.is_declared(self._cib) or not self._is_configured():
             return ""
         return self._obstacle() or TOO_FEW
 
     @property
     def advice(self) -> tuple[str, ...]:
         """Status notices about blocked bundles and about members that do not support remote nodes."""
-        if not remote_use.is_declared(self._cib):
+        if not remote_feature_set.is_declared(self._cib):
             return (f"Bundles cannot be started: {self.why_not}.",) if has_bundles(self._cib.document) else ()
         names = (each.member.name for each in self._join.members)
         return tuple(

@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from crmd.dc.remote.states import Block, Restriction
 from crmd.recorded.connection_results import CONNECTION, CONNECTS
+from crmd.recorded.graph_actions import interval_ms, meta
 from crmd.recorded.left_running import activations, without
-from crmd.recorded.orders import interval_ms, meta
 from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph
 
 

@@ -6,7 +6,7 @@ flight. After that, the DC accepts the node's messages only from that owner.
 
 from __future__ import annotations
 
-from crmd.dc.execution import Execution
+from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, JoinRecorded, Upkeep
 from crmd.dc.remote import containers
@@ -27,7 +27,7 @@ from crmd.peer_messages import (
 )
 from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 JOINS_MS = 500
 """How long scheduling waits for the remote nodes of members that have just joined."""

@@ -11,7 +11,8 @@ from cib.configuration import ConfiguredRemote
 from cib.requests import Request
 from cib.typed.status_view import RemoteStateView, erased_resources
 from cib.typed.status_view import remote_states as recorded_states
-from crmd.dc.execution import Execution
+from crmd.dc.action_execution import Execution
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.dc.remote import graph_filter
@@ -31,17 +32,16 @@ from crmd.dc.remote.states import (
     restriction,
     waits_for_lease,
 )
-from crmd.dc.resets import ClusterFencingStatus
 from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.connection_results import CONNECTION
+from crmd.recorded.operation_history import may_run
 from crmd.recorded.remote_states import state_of
-from crmd.recorded.result_places import may_run
 from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import ClusterSettings, Quorum
-from ipc.notice import OTHER, Notices, Topic, state_topic
-from ipc.units import Milliseconds
+from ipc.status_notices import OTHER, Notices, Topic, state_topic
+from ipc.time_units import Milliseconds
 from lrmd.messages import OcfExit
 from pengine.graph import Graph
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from cib.typed.status_view import RemoteStateView, remote_states_with
 from cib.values.attribute_names import fail_count_name
-from crmd.dc.execution import Execution
+from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.dc.remote.first_use import NOT_YET_USED
@@ -16,7 +16,7 @@ from crmd.peer_messages import REMOTE_NODES, TryToReach
 from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.remote_states import STOPPED_THERE, state_of
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 SHORT_INTERVAL_MS = 3000
 """The ping interval for a node that was shut down, or that has no owner."""

@@ -26,8 +26,8 @@ from crmd.recorded.connection_results import (
     connection_outcome,
     is_of_bundle,
 )
+from crmd.recorded.operation_history import may_run
 from crmd.recorded.remote_states import Container, state_of
-from crmd.recorded.result_places import may_run
 from lrmd.messages import Finished, OcfExit, Operation, ResourceTable
 from pengine.graph import BUNDLE_HOST, BUNDLE_PART
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from cib.typed.initial import empty_document
+from cib.typed.empty_cib import empty_document
 from cib.values.attribute_names import base_name
 from crmd.messages import ClientReply, Failed
 from heartbeat.corosync.events import RingNode

@@ -19,7 +19,7 @@ from heartbeat.corosync.messages import Goodbye, Standing
 from heartbeat.corosync.node import CorosyncNode
 from heartbeat.events import Paused
 from heartbeat.messages import ClusterSettings
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.corosync.totem import SAME_PID
 from lab.simulator.last_words import LastWords
 from lab.simulator.layer import LayerProcess

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from crmd.events import CibPatched, CibReplaced, Effect, Event, ToPolicyEngine
-from crmd.incidents.chronicle import IncidentBuilder, UnfinishedIncidents
-from crmd.incidents.files import NodeIncidents
+from crmd.incidents.outage_detection import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
 from crmd.incidents.records import Incident, merged
+from crmd.incidents.storage import NodeIncidents
 from lab.simulator.world import BOOT_OFFSET_MS
 from pengine import wire
 from pengine.worker import Worker

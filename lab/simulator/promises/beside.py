@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cib.document import Document
-from crmd.recorded.orders import TransitionKey
+from crmd.recorded.graph_actions import TransitionKey
 from lab.simulator.promises.broken import Watch
 from lab.simulator.promises.resources import is_ordered
 from lrmd.messages import inner_name
-from pengine.resting.components import Components
+from pengine.incremental.resource_components import Components
 from pengine.unpack import unpack
 
 if TYPE_CHECKING:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmd.recorded.orders import TransitionKey
+from crmd.recorded.graph_actions import TransitionKey
 from lab.simulator.promises.broken import Watch
 from lrmd.messages import OperationStatus
 

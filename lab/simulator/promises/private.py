@@ -9,13 +9,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from crmd.messages import Done
-from crmd.recorded.orders import TransitionKey
+from crmd.recorded.graph_actions import TransitionKey
 from lab.simulator.promises.broken import Watch
 
 if TYPE_CHECKING:
     from crmd.messages import ClientReply
     from crmd.peer_messages import Term
-    from ipc.note import Note
+    from ipc.log.record import Note
     from lab.simulator.controller import ControllerProcess
     from lab.simulator.scenario import Scenario
     from lab.simulator.world import World

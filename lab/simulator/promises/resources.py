@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from crmd.recorded.orders import TransitionKey
+from crmd.recorded.graph_actions import TransitionKey
 from lab.simulator.bundles import CLONED
 from lab.simulator.promises.broken import Watch
 from lrmd.messages import inner_name

@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cib.values.scalars import INFINITY
-from crmd.recorded.orders import is_cancel, is_delete, waits_for_result
+from crmd.recorded.graph_actions import is_cancel, is_delete, waits_for_result
 from lab.simulator.promises.broken import Watch
 from pengine.graph import PSEUDO_EVENT, RSC_OP
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from ipc.note import Note
+    from ipc.log.record import Note
     from lab.simulator.controller import ControllerProcess
     from pengine.graph import Action, Graph, Synapse
 

@@ -12,10 +12,10 @@ def cib(data, scratch):
     from cib.document import Document
     from cib.errors import CibError
     from cib.schema import validate
+    from manage.common.failure import Failure
     from manage.configuration.show import text_of
     from manage.configuration.verify import verify
     from manage.configuration.working_copy import WorkingCopy
-    from manage.ground.failure import Failure
     from manage.status.reader import read_status
     from pengine.scheduler import schedule
     from pengine.unpack import unpack
@@ -61,8 +61,8 @@ def cib_change(data, scratch):
 @target()
 def pattern(data, scratch):
     """A POSIX expression, and a name in each further line: whether it is found does not depend on who asks."""
-    from cib.values.posix_pattern import PosixPattern
-    from cib.values.posix_syntax import PatternError
+    from cib.values.regex_matcher import PosixPattern
+    from cib.values.regex_parser import PatternError
 
     expression, *names = text(data).split("\n")
     with suppress(PatternError):
@@ -97,14 +97,14 @@ def xpath(data, scratch):
 @target(made=lambda: seed("marks/values").splitlines())
 def marks(data, scratch):
     """What daemons note in attributes, which people can write as well; and a step of "What if"."""
-    from cib.values import other_manager_mark
+    from cib.values import other_cluster_manager
     from console.what_if import steps
     from crmd.recorded import left_running
-    from crmd.recorded.orders import TransitionKey
-    from manage.ground.failure import Failure
+    from crmd.recorded.graph_actions import TransitionKey
+    from manage.common.failure import Failure
 
     said = text(data)
-    for kind in (left_running, other_manager_mark):
+    for kind in (left_running, other_cluster_manager):
         assert kind.from_text(kind.to_text(kind.from_text(said))) == kind.from_text(said)
     TransitionKey.parse(said)
     with suppress(Failure):

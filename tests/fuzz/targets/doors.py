@@ -26,7 +26,7 @@ def _keys():
 @target("nodes: membership", "nodes: sizes", "arbiter: question")
 def datagram(data, scratch):
     """From anybody as it is, and sealed by somebody who has the key; to a node, and to the arbiter."""
-    from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
+    from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
     from heartbeat.messages import Member
     from heartbeat.network.packet_reader import PacketReader
     from heartbeat.tiebreak.arbiter_daemon import ArbiterServer
@@ -48,9 +48,9 @@ def datagram(data, scratch):
 @target()
 def stream(data, scratch):
     """Frames are the same however they are cut, and nobody gets through the handshake without the key."""
-    from heartbeat.crypto.stream_seal import NONCE_BYTES, HandshakeFailed, StreamHandshake
+    from heartbeat.crypto.stream_auth import NONCE_BYTES, HandshakeFailed, StreamHandshake
     from heartbeat.messages import Member
-    from ipc.frames import FrameReader, FrameTooLarge
+    from ipc.transport.framing import FrameReader, FrameTooLarge
 
     with suppress(FrameTooLarge):
         frames, reader = FrameReader(4096).feed(data), FrameReader(4096)
@@ -85,7 +85,7 @@ class _Client:
     """A connection to a daemon's socket by which the same comes twice."""
 
     def __init__(self, data, who):
-        from ipc.credentials import Credentials
+        from ipc.access.peer_credentials import Credentials
 
         self.who, self.peer, self._frames = who, Credentials(1, 1000, 1000), [data, data]
         self.send = self.take_at_most = self.close = lambda *_: None
@@ -101,12 +101,12 @@ def _never(*given, **named):
 @target("tools: to heartbeat", "daemons: to the supervisor", "daemons: controller to executor")
 def local_sockets(data, scratch):
     """heartbeat.socket and lrmd.socket, for a member of haclient: he is answered, and orders nothing."""
-    from heartbeat.daemon.control import ControlSocket
-    from ipc.directories import NodeDirectories
-    from ipc.permissions import ClientCategory
+    from heartbeat.daemon.control_socket import ControlSocket
+    from ipc.access.permission_table import ClientCategory
+    from ipc.files.node_directories import NodeDirectories
+    from lrmd.agent_finder import AgentFinder
     from lrmd.agent_queries import ToolQueries
-    from lrmd.agents import AgentFinder
-    from lrmd.clients import ExecutorClients
+    from lrmd.client_connections import ExecutorClients
 
     def begin(run):
         assert run.user is not None
@@ -147,7 +147,7 @@ def login(data, scratch):
     """The remote port, behind TLS."""
     from crmd.remote_access import session
     from crmd.remote_access.users import read_users
-    from ipc.frames import encode_frame
+    from ipc.transport.framing import encode_frame
 
     class Outside:
         write = staticmethod(lambda data: None)
@@ -170,11 +170,11 @@ def login(data, scratch):
         raise AssertionError("it was let in")
 
 
-@target("crmd.serving.machine_words:RemoteNodeMessage")
+@target("crmd.serving.remote_node_validation:RemoteNodeMessage")
 def machine(data, scratch):
     """What a remote node says to a member, and a tool in a bundle to its host."""
-    from crmd.serving.machine_words import decode_from_machine
-    from lrmd.containers.tool_calls import read_request
+    from crmd.serving.remote_node_validation import decode_from_machine
+    from lrmd.containers.tool_proxy import read_request
 
     for read in (decode_from_machine, read_request):
         with suppress(ValueError):
@@ -191,12 +191,12 @@ def _joining():
 @target("joining: ", made=_joining)
 def joining(data, scratch):
     """From a stranger at the port, who is not let in; and to a new machine, which is as before when it gives up."""
-    from host.joining import connection, joining_node, listener, messages
+    from host.joining import connection, listener, member_client, messages
     from host.joining.invitation import Invitation
     from host.joining.node_files import JoinFiles
-    from ipc.directories import NodeDirectories
-    from ipc.frames import encode_frame
-    from manage.ground.failure import Failure
+    from ipc.files.node_directories import NodeDirectories
+    from ipc.transport.framing import encode_frame
+    from manage.common.failure import Failure
 
     class Secured(socket.socket):
         def getpeername(self):
@@ -221,9 +221,9 @@ def joining(data, scratch):
             return
     (node / "config" / "ha.cf").write_bytes(b"as before")
     files = JoinFiles(directories)
-    with suppress(Failure), patch("heartbeat.corosync.ring_files.DIRECTORY", node / "corosync"):
+    with suppress(Failure), patch("heartbeat.corosync.config_files.DIRECTORY", node / "corosync"):
         try:
-            files.put([joining_node._with_local_interfaces(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
+            files.put([member_client._with_local_interfaces(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
         finally:
             files.roll_back()
     assert (node / "config" / "ha.cf").read_bytes() == b"as before"
@@ -239,10 +239,10 @@ def _questions():
 @target("console.privileged.messages:Question", made=_questions)
 def privileged(data, scratch):
     """What the console's process without rights asks the other one; the token `text` stands for a session of root."""
-    from console.privileged import questions
+    from console.privileged import request_handler
     from console.privileged.connections import Connections
     from console.privileged.logins import SessionManager
-    from ipc.directories import NodeDirectories
+    from ipc.files.node_directories import NodeDirectories
 
     fresh(scratch)
     directories = NodeDirectories.from_environment()
@@ -256,7 +256,9 @@ def privileged(data, scratch):
         return False
 
     async def ask():
-        door = questions.RequestHandler(people, Connections(directories.crmd_socket), directories, lambda note: None)
+        door = request_handler.RequestHandler(
+            people, Connections(directories.crmd_socket), directories, lambda note: None
+        )
         near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with near, far, patch.object(asyncio, "create_task", lambda work: _noted(tasks, work)):
             far.send(data)
@@ -265,7 +267,10 @@ def privileged(data, scratch):
             await asyncio.gather(*tasks)
 
     tasks = []
-    with patch.object(questions, "WRONG_LOGIN_PAUSE_S", 0), patch.object(questions.PasswordCheck, "matches", wrong):
+    with (
+        patch.object(request_handler, "WRONG_LOGIN_PAUSE_S", 0),
+        patch.object(request_handler.PasswordCheck, "matches", wrong),
+    ):
         asyncio.run(ask())
 
 
@@ -279,10 +284,10 @@ def _noted(tasks, work):
 def _browser(scratch):
     from console.document_source import FileOrigin
     from console.page_thread import PageThread
-    from console.picture import SnapshotCache
+    from console.snapshot import SnapshotCache
     from console.web.application import application
-    from console.web.guard import RequestGuard
-    from console.web.own_login import LocalAuthenticator
+    from console.web.local_login import LocalAuthenticator
+    from console.web.request_guard import RequestGuard
 
     words = []
     entrance = LocalAuthenticator(SnapshotCache(FileOrigin(scratch / "console.xml", "now.xml")), "pk", words.append)
@@ -295,8 +300,8 @@ def console(data, scratch):
     """`METHOD ADDRESS`, headers, an empty line and a body, from somebody who is logged in. None is a fault of ours."""
     from urllib.parse import unquote
 
-    from manage.ground.errors import LanguageError
-    from manage.ground.failure import Failure
+    from manage.common.failure import Failure
+    from manage.common.language_errors import LanguageError
     from tests.unit.console.clusters import SICK
 
     head, _, body = data.partition(b"\n\n")
@@ -328,5 +333,5 @@ def console(data, scratch):
         except LanguageError as error:
             raise Failure(1, str(error)) from None
 
-    with patch("console.actions.side_process.ForkedWorker.run", here):
+    with patch("console.actions.forked_worker.ForkedWorker.run", here):
         loop.run_until_complete(guard(scope, receive, send))

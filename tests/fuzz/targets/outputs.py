@@ -10,14 +10,15 @@ from tests.fuzz.target import target, text
 @target()
 def agent_output(data, scratch):
     from cib.tree.xml import MalformedXml
-    from ipc.complaint import fence_agent_error
-    from lrmd import agent_traits
+    from ipc.text.fence_agent_errors import fence_agent_error
+    from lrmd import agent_metadata
     from lrmd.classes.lsb import read_header
     from manage.agents.metadata import parse_metadata
-    from stonith import metadata, sbd
+    from stonith import agent_metadata as metadata
+    from stonith import sbd
 
-    with suppress(agent_traits.InvalidMetadata):
-        agent_traits.describe(text(data))
+    with suppress(agent_metadata.InvalidMetadata):
+        agent_metadata.describe(text(data))
     fence_agent_error(text(data))
     with suppress(MalformedXml):
         parse_metadata(data)
@@ -29,23 +30,24 @@ def agent_output(data, scratch):
 @target()
 def log(data, scratch):
     """Read from a file, told as a timeline, and masked for a report."""
-    from manage.history import events, log_files, narration, timeline
+    from manage.history import log_files, log_filters, timeline, timeline_builder
     from manage.report.masking import Masking
 
     (scratch / "ha-log").write_bytes(data)
     entries = list(log_files.entries_between(scratch / "ha-log", "n1", 1, 2**40, UTC))
-    timeline.merge_timelines([timeline.without_repetition(narration.build_timeline("n1", entries, tuple))])
-    events.tags_of(entries), Masking().text(text(data))
+    timeline.merge_timelines([timeline.without_repetition(timeline_builder.build_timeline("n1", entries, tuple))])
+    log_filters.tags_of(entries), Masking().text(text(data))
 
 
 @target()
 def program_output(data, scratch):
     """A web server's answer to an agent, what corosync-cpgtool prints, and an agent's own note of a process."""
-    from host.adopting.ring_groups import read_groups
-    from ocf import http_page, processes
+    from host.adoption.cpg_groups import read_groups
+    from ocf import processes
+    from ocf.lib import http_client
 
-    with suppress(http_page.PageError), patch.object(http_page, "_send_request", lambda *_: data):
-        http_page.fetch("http://localhost/status", 1)
+    with suppress(http_client.PageError), patch.object(http_client, "_send_request", lambda *_: data):
+        http_client.fetch("http://localhost/status", 1)
     read_groups(text(data)), processes.read_process(text(data))
     (scratch / "pid").write_bytes(data)
     assert processes.pid_in(scratch / "pid") >= 0

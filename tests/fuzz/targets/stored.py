@@ -20,11 +20,11 @@ from tests.fuzz.target import NOW, fresh, seed, target
 )
 def stored_state(data, scratch):
     from cib.replication import history
-    from crmd.incidents import files, last_drill
+    from crmd.incidents import last_drill, storage
     from heartbeat.daemon import state_file
     from heartbeat.tiebreak.arbiter_daemon import read_arbiter_state
 
-    for name in (state_file.FILE_NAME, "arbiter", files.ENDED, files.OPEN, files.STARTS, last_drill.FILE):
+    for name in (state_file.FILE_NAME, "arbiter", storage.ENDED, storage.OPEN, storage.STARTS, last_drill.FILE):
         (scratch / name).write_bytes(data)
     with suppress(state_file.StateUnreadable):
         state_file.read_state(scratch, 1)
@@ -32,7 +32,7 @@ def stored_state(data, scratch):
         read_arbiter_state(scratch / "arbiter")
     with suppress(history.HistoryError):
         history.decode(data)
-    kept = files.IncidentFiles(scratch)
+    kept = storage.IncidentFiles(scratch)
     kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill.load_drill_result(scratch)
 
 
@@ -42,7 +42,7 @@ def stored_state(data, scratch):
 def store(data, scratch):
     """In the place of each file beside a good cib.xml: the store opens with that, or says why not."""
     from cib.disk import journal
-    from cib.disk.start import UnusableError
+    from cib.disk.startup_recovery import UnusableError
     from cib.schema import validate
     from cib.store import Store
     from tests.unit.crmsh.samples import EMPTY
@@ -62,7 +62,7 @@ def store(data, scratch):
 @target("disk: the executor's")
 def run_directory(data, scratch):
     """In the place of each file that an executor has left: the next one begins."""
-    from ipc.directories import NodeDirectories
+    from ipc.files.node_directories import NodeDirectories
     from lrmd.executor import Executor
     from lrmd.run_directory import RunDirectory
 
@@ -88,7 +88,7 @@ def _backups():
 def backup(data, scratch):
     """As the file itself, packed, and as the list of contents in one."""
     from host.backups import archive
-    from manage.ground.failure import Failure
+    from manage.common.failure import Failure
 
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=1) as file:
@@ -120,8 +120,8 @@ def _reports():
 @target(made=_reports)
 def report(data, scratch):
     """As a packed report for `crm history`, and as a compressed file."""
-    from manage.ground.failure import Failure
-    from manage.ground.packing import unpacked
+    from manage.common.compression import unpacked
+    from manage.common.failure import Failure
     from manage.history.source import open_source
 
     (path := fresh(scratch) / "report").write_bytes(data)

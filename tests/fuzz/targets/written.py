@@ -19,7 +19,7 @@ def ha_cf_change(data, scratch):
     """A good file stays good when a node comes and goes, and says what was asked for."""
     from heartbeat.config import ha_cf_editing as editing
     from heartbeat.config.ha_cf import parse_ha_cf
-    from ipc.saved_text import as_utf8
+    from ipc.text.encodings import as_utf8
     from manage.report.masking import Masking
 
     def read(changed):
@@ -49,8 +49,8 @@ def authkeys(data, scratch):
     from heartbeat.config import authkeys_editing as editing
     from heartbeat.config.authkeys import parse_authkeys
     from heartbeat.config.ha_cf_editing import CannotChange
-    from heartbeat.crypto.seal import derive_seal
-    from ipc.saved_text import as_utf8
+    from heartbeat.crypto.message_auth import derive_seal
+    from ipc.text.encodings import as_utf8
 
     result = parse_authkeys(data, scratch / "authkeys")
     assert result.keys is not None or result.problems
@@ -69,9 +69,9 @@ def haresources(data, scratch):
     from cib.document import Document
     from cib.operations import apply_requests
     from cib.schema import validate
-    from crmd.classic import to_cib
-    from crmd.classic.haresources import parse_haresources
-    from crmd.classic.primitives import script_finder
+    from crmd.classic_import import to_cib
+    from crmd.classic_import.haresources import parse_haresources
+    from crmd.classic_import.primitives import script_finder
     from tests.unit.crmsh.samples import EMPTY
 
     result = parse_haresources(data, scratch / "haresources", NODES)
@@ -86,10 +86,10 @@ def haresources(data, scratch):
 @target()
 def corosync_conf(data, scratch):
     from heartbeat.config import corosync_conf as conf
-    from host.adopting.corosync_conf import read_corosync_conf
-    from host.backups import ring
+    from host.adoption.corosync_conf import read_corosync_conf
+    from host.backups import corosync_files
     from host.corosync import node_list
-    from manage.ground.failure import Failure
+    from manage.common.failure import Failure
     from manage.report.masking import Masking
 
     said = conf.decoded(data)
@@ -105,17 +105,17 @@ def corosync_conf(data, scratch):
         shrunk = node_list.with_two_node(node_list.without_node(grown, "newcomer"))
         assert [each.name for each in node_list.listed(conf.parse(shrunk))] == names
     with suppress(Failure):
-        ring.read(data)
-        ring.with_moved(data, {"192.0.2.1": "192.0.2.79"})
+        corosync_files.read(data)
+        corosync_files.with_moved(data, {"192.0.2.1": "192.0.2.79"})
     with suppress(Failure):
         read_corosync_conf(said, "corosync.conf", resolve=lambda name: ["192.0.2.1"])
 
 
 def _imported(data, scratch):
+    from manage.common.failure import Failure
     from manage.configuration.working_copy import WorkingCopy
-    from manage.ground.failure import Failure
-    from manage.importing.formats import propose
-    from manage.importing.proposal import Source
+    from manage.importers.formats import propose
+    from manage.importers.proposal import Source
     from manage.language.parse import parse_line
     from tests.unit.crmsh.samples import EMPTY
 
@@ -146,13 +146,13 @@ def cman(data, scratch):
 @target()
 def language(data, scratch):
     """What is taken in is shown as lines that can be taken in again."""
+    from manage.common.failure import Failure, is_invalid_character_error
+    from manage.common.language_errors import LanguageError
+    from manage.configuration.load_files import parse_text
     from manage.configuration.load_objects import load_objects
-    from manage.configuration.load_sources import parse_text
     from manage.configuration.show import text_of
     from manage.configuration.verify import verify_cib
     from manage.configuration.working_copy import WorkingCopy
-    from manage.ground.errors import LanguageError
-    from manage.ground.failure import Failure, is_invalid_character_error
     from tests.unit.crmsh.samples import TWO_NODES
 
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
@@ -172,18 +172,18 @@ def language(data, scratch):
 @target()
 def values(data, scratch):
     """Times of ISO 8601 and of people, durations, scores, lists of hosts, addresses and tokens."""
-    from cib.values import date_forms, dates, scalars
+    from cib.values import date_formats, dates, scalars
     from console.privileged import sessions
     from host.joining.token import InvalidToken, JoinToken
-    from manage.history.times import parse_time
-    from ocf.http_page import PageError, read_url
-    from stonith import hosts
+    from manage.history.time_formats import parse_time
+    from ocf.lib.http_client import PageError, read_url
+    from stonith import host_mapping
 
     said, zone = text(data), ZoneInfo("Europe/Berlin")
     for read in (
-        lambda: date_forms.format_instant(dates.parse_instant(said, zone, NOW), zone),
-        lambda: date_forms.format_instant(dates.add_duration(NOW, date_forms.parse_duration(said), zone), zone),
-        lambda: date_forms.parse_period(said, zone, NOW),
+        lambda: date_formats.format_instant(dates.parse_instant(said, zone, NOW), zone),
+        lambda: date_formats.format_instant(dates.add_duration(NOW, date_formats.parse_duration(said), zone), zone),
+        lambda: date_formats.parse_period(said, zone, NOW),
         lambda: parse_time(said, NOW, zone),
         lambda: scalars.readable_interval(scalars.parse_interval_ms(said)),
         lambda: scalars.parse_score(said),
@@ -191,7 +191,7 @@ def values(data, scratch):
     ):
         with suppress(scalars.ValueFormatError):
             read()
-    hosts.parse_host_list(said), hosts.parse_host_map(said), hosts.parse_list_output(said)
+    host_mapping.parse_host_list(said), host_mapping.parse_host_map(said), host_mapping.parse_list_output(said)
     with suppress(InvalidToken):
         JoinToken.parse(said)
     with suppress(PageError):
@@ -217,9 +217,9 @@ def users(data, scratch):
 def settings(data, scratch):
     """As crm.conf, as the console's list of other clusters, as a unit of systemd and as the name of a time zone."""
     from console.privileged.other_clusters import other_clusters
-    from crmsh.caller import preferences
-    from manage.agents.starters import settings_in
-    from pengine.local_zone import local_zone
+    from crmsh.invocation import preferences
+    from manage.agents.systemd_dependencies import settings_in
+    from pengine.local_timezone import local_zone
 
     (path := fresh(scratch) / "crm" / "crm.conf").parent.mkdir(0o700)
     path.write_bytes(data)
@@ -246,11 +246,11 @@ def _wizards():
 @target(made=_wizards)
 def wizard(data, scratch):
     """Its name, and a line for each value."""
-    from manage.configuration.load_sources import parse_text
-    from manage.ground.failure import Failure
-    from manage.wizards import definition, filling
+    from manage.common.failure import Failure
+    from manage.configuration.load_files import parse_text
+    from manage.wizards import arguments, definition
 
     name, *lines = text(data).split("\n")
-    with suppress(definition.UnknownWizard, filling.WizardError, Failure):
-        filled = filling.fill(definition.load(name), dict(line.partition("=")[::2] for line in lines), NODES)
+    with suppress(definition.UnknownWizard, arguments.WizardError, Failure):
+        filled = arguments.fill(definition.load(name), dict(line.partition("=")[::2] for line in lines), NODES)
         filled.preparations(), filled.warnings(), parse_text(filled.lines(), name)

@@ -9,7 +9,7 @@ from random import Random
 from hypothesis import assume, event, given
 from hypothesis import strategies as st
 
-from cib.access.lists import Subject, access_for
+from cib.access.acls import Subject, access_for
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests

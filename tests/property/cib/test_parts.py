@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from cib.document import Document
 from cib.patches.apply import apply_changes
 from cib.patches.diff import compare
-from cib.replication.parts import ConfigurationParts
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.schema import validate
 from cib.tree.schema_versions import VERSIONS
 from cib.tree.xml import new_element, parse

@@ -13,10 +13,10 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cib.document import Document
-from cib.patches.as_crm_diff import PacemakerComparison
 from cib.patches.diff import compare
-from cib.patches.input import apply_input
+from cib.patches.pacemaker_diff import PacemakerComparison
 from cib.patches.patch import Patch
+from cib.patches.user_supplied import apply_input
 from cib.tree.xml import Element, elements, is_comment, parse
 
 CRM_DIFF = Path("/usr/sbin/crm_diff")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from cib.checking.start_loops import ordering_loops
+from cib.checking.ordering_loops import ordering_loops
 from cib.document import Document
 from pengine.graph import RSC_OP, Graph
 from pengine.scheduler import schedule

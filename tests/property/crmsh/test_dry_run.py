@@ -12,7 +12,7 @@ import pytest
 from cib.tree.xml import parse_xml, to_canonical
 from crmd.messages import TryWrites
 from crmsh.levels.configure import LEVEL
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.language.keywords import USAGES
 from tests.unit.crmsh.staged import NODES, Result, cluster_with, crm, isolate
 

@@ -9,13 +9,13 @@ from bench.generated import SITUATIONS, mixed
 from cib.document import Document
 from cib.patches.diff import compare, compare_by_journal
 from cib.tree.xml import ids_in
+from manage.common.language_errors import LanguageError
 from manage.configuration import working_copy
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.status.activity import partial_status
-from manage.status.locating import find_views
+from manage.status.queries import partial_status
 from manage.status.reader import read_status
+from manage.status.resource_location import find_views
 from tests.seeds import FULL, first_seed
 from tests.unit.crmsh.samples import TWO_NODES
 

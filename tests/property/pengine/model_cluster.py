@@ -15,7 +15,7 @@ from lxml import etree
 from cib.values.parameter_digests import operation_digest
 from pengine.graph import RSC_OP, Action, Graph
 from pengine.scheduler import schedule
-from pengine.transition.announcements import with_announcements
+from pengine.transition.migration_announcements import with_announcements
 from pengine.unpack import unpack_element
 from tests.property.pengine.graph_invariants import Facts, actions_in_loops, meta, violations
 from tests.transcripts.pengine.clusters import NOW, build

@@ -13,10 +13,10 @@ from cib.errors import CibError, SchemaError
 from cib.patchset import Patch, diff
 from cib.schema import has_former_options, validate_root
 from cib.tree.xml import Element, add_element, parse_cib
-from cib.upgrade.present_form import upgrade_with_status
+from cib.upgrade.in_memory import upgrade_with_status
 from cib.upgrade.steps import upgrade, with_status_of
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import schedule
-from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument, unpack, unpack_element
 from tests.differential.generate import generate
 from tests.differential.older_schema import rewrite, versions_for

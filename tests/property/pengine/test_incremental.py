@@ -10,7 +10,7 @@ import pytest
 from cib.document import Document
 from cib.errors import CibError, SchemaError
 from cib.patchset import Modify, Patch, diff
-from pengine.document.state import ClusterState
+from pengine.document.cluster_state import ClusterState
 from pengine.scheduler import schedule
 from pengine.transition.graph_xml import graph_to_xml
 from pengine.unpack import LiveDocument, unpack

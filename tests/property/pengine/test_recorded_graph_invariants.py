@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from pengine.run.working import Cluster, Resource
+from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from pengine.vocabulary import PRIMITIVE, PROMOTED
+from pengine.working_set.cluster_model import Cluster, Resource
 from tests.conformance.test_scheduler import DATA
 from tests.property.pengine.graph_invariants import Facts, actions_in_loops, violations
 

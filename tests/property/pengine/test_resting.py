@@ -9,10 +9,10 @@ from lxml import etree
 
 from cib.document import Document
 from cib.errors import CibError
-from manage.simulation.status_document import write_changes
+from manage.simulation.status_updates import write_changes
 from pengine.graph import Graph, Synapse
 from pengine.scheduler import Outcome, schedule
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import unpack
 from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones

@@ -12,10 +12,10 @@ from lxml import etree
 from cib.document import Document
 from cib.errors import CibError
 from cib.patchset import Patch, diff
-from manage.simulation.status_document import write_changes
+from manage.simulation.status_updates import write_changes
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import Outcome, schedule
-from pengine.simulation.carry_out import simulate
-from pengine.successive import IncrementalScheduler
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones

@@ -8,10 +8,10 @@ import pytest
 from lxml import etree
 
 from cib.document import Document
-from manage.simulation.status_document import write_changes
+from manage.simulation.status_updates import write_changes
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import schedule
-from pengine.simulation.carry_out import simulate
-from pengine.successive import IncrementalScheduler
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import LiveDocument, unpack
 from tests.property.pengine.test_successive import move_node, patch_to, told
 from tests.seeds import FULL, try_seeds

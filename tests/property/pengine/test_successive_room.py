@@ -13,10 +13,10 @@ from lxml import etree
 from bench.generated import mixed
 from cib.document import Document
 from cib.errors import CibError
-from manage.simulation.status_document import write_changes
+from manage.simulation.status_updates import write_changes
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import Outcome, schedule
-from pengine.simulation.carry_out import simulate
-from pengine.successive import IncrementalScheduler
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones
@@ -142,7 +142,8 @@ def follow(seed: int) -> int:
 
 
 @pytest.mark.long(
-    seconds=25, watches=("pengine/resting", "pengine/run/left_out.py", "pengine/placement/utilization.py")
+    seconds=25,
+    watches=("pengine/incremental", "pengine/working_set/skipped_resources.py", "pengine/placement/utilization.py"),
 )
 def test_what_has_its_room_is_left_out_and_the_decision_is_that_about_the_whole() -> None:
     follow(136)  # an instance that leaves had its promotion score as the priority of its stop

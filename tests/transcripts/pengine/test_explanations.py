@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from manage.simulation.explanation import text_lines
-from pengine.explain.resource import NothingToExplain, explain
-from pengine.run.working import Cluster
+from manage.simulation.placement_explanation import text_lines
+from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 from tests.transcripts.pengine.clusters import ClusterText, read
 from tests.transcripts.pengine.test_transcripts import CASES, LINE
 

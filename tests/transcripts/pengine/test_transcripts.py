@@ -12,16 +12,16 @@ from pathlib import Path
 
 import pytest
 
-from manage.simulation.summary import summarize, summary_lines
-from manage.simulation.text import event_lines
-from pengine.explain.unmet import unrunnable_notices
+from manage.simulation.text_output import event_lines
+from manage.simulation.transition_summary import summarize, summary_lines
+from pengine.explain.unrunnable_resources import unrunnable_notices
 from pengine.graph import Graph
-from pengine.run.working import Cluster
 from pengine.scheduler import decide, score_lines
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 from tests.transcripts.pengine.clusters import read
 
 CASES = sorted((Path(__file__).parent / "cases").glob("*.txt"))

@@ -8,7 +8,14 @@ from cib.document import Document
 from cib.operations import Validator
 from cib.replica import Replica, ReplicaSettings
 from cib.replica_messages import Outcome, ReplicaMessage
-from cib.replication.apart import BackgroundWork, Examine, PatchCopy, ReadDocument, TryOut, run_background_work
+from cib.replication.background_work import (
+    BackgroundWork,
+    Examine,
+    PatchCopy,
+    ReadDocument,
+    TryOut,
+    run_background_work,
+)
 from cib.replication.events import (
     Adopt,
     Changed,
@@ -27,10 +34,10 @@ from cib.replication.events import (
 )
 from cib.replication.history import HistoryPoint, choose, start
 from cib.requests import Request
-from cib.typed.initial import empty_document
-from ipc.note import Note
+from cib.typed.empty_cib import empty_document
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 
 class Node:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cib.access.lists import Subject, access_for, may_change_status
+from cib.access.acls import Subject, access_for, may_change_status
 from cib.document import Document
 from cib.editing.targets import detached
 from cib.errors import AccessDeniedError, NotFoundError, SchemaError

@@ -10,13 +10,13 @@ from cib import status
 from cib.document import Document, pretty_printed
 from cib.replica_messages import Update
 from cib.replication import history
-from cib.replication.apart import DocumentRead, Examined, PatchCopy, ReadDocument, run_background_work
+from cib.replication.background_work import DocumentRead, Examined, PatchCopy, ReadDocument, run_background_work
 from cib.replication.events import Adopt, AdoptionEnded, ClientWrite, RoleChanged
 from cib.requests import Request
 from cib.schema import validate
 from cib.store import Store
 from ipc import exit_codes
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from tests.unit.cib.replicas import Cluster, count_up, has, resource
 
 WRONG = Request("create", section="resources", xml=b'<primitive id="wrong" clazz="ocf"/>')

@@ -6,7 +6,7 @@ from datetime import UTC
 
 import pytest
 
-from cib.values.date_forms import (
+from cib.values.date_formats import (
     CALENDAR,
     EPOCH,
     ORDINAL,
@@ -19,7 +19,7 @@ from cib.values.date_forms import (
 )
 from cib.values.dates import Duration, add_duration, fixed_zone, parse_instant, parse_moment
 from cib.values.scalars import ValueFormatError
-from pengine.local_zone import local_zone
+from pengine.local_timezone import local_zone
 
 NOW = parse_instant("2026-03-02 12:00Z")
 

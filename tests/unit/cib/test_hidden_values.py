@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from cib.access.lists import Subject
-from cib.access.reports import filter_error
+from cib.access.acls import Subject
+from cib.access.error_filter import filter_error
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.requests import Request

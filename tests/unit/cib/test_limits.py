@@ -8,11 +8,11 @@ from cib.replication.events import ClientWrite, Effect, RoleChanged, WriteDone
 from cib.replication.history import start
 from cib.replication.sequencer import COMMIT_TIMER
 from cib.tree.xml import MAX_DEPTH, parse
-from cib.typed.initial import empty_document
-from ipc import limits
-from ipc.frames import FrameReader, FrameTooLarge
+from cib.typed.empty_cib import empty_document
+from ipc import size_limits
+from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired
-from ipc.units import Milliseconds
+from ipc.transport.framing import FrameReader, FrameTooLarge
 from tests.unit.cib.replicas import resource
 
 NOW = Milliseconds(0)
@@ -38,20 +38,20 @@ def test_a_change_that_makes_the_configuration_too_large_is_refused_with_both_si
 
 @pytest.mark.parametrize(("text", "mib"), [("", 64), ("100", 100), ("all", 64), ("-1", 64), ("0", 64), ("9999", 2047)])
 def test_limits_can_be_set_in_the_environment(text: str, mib: int) -> None:
-    found = limits.limits_of({limits.CONFIGURATION_VARIABLE: text, limits.DOCUMENT_VARIABLE: "1000"})
-    assert (found.configuration, found.document) == (mib * limits.MIB, 1000 * limits.MIB)
+    found = size_limits.limits_of({size_limits.CONFIGURATION_VARIABLE: text, size_limits.DOCUMENT_VARIABLE: "1000"})
+    assert (found.configuration, found.document) == (mib * size_limits.MIB, 1000 * size_limits.MIB)
 
 
 def test_a_frame_that_could_hold_no_document_is_refused_by_its_announced_length() -> None:
-    announced = (limits.FRAME_BYTES_MAX + 1).to_bytes(4, "big")
+    announced = (size_limits.FRAME_BYTES_MAX + 1).to_bytes(4, "big")
     with pytest.raises(FrameTooLarge):
         FrameReader().feed(announced)
-    assert FrameReader().feed(limits.FRAME_BYTES_MAX.to_bytes(4, "big")) == []
+    assert FrameReader().feed(size_limits.FRAME_BYTES_MAX.to_bytes(4, "big")) == []
 
 
 def test_every_document_fits_into_a_message_and_every_message_into_a_frame() -> None:
-    assert limits.CONFIGURATION_BYTES_MAX <= limits.DOCUMENT_BYTES_MAX < limits.MESSAGE_BYTES_MAX
-    assert limits.MESSAGE_BYTES_MAX < limits.FRAME_BYTES_MAX < 2**32
+    assert size_limits.CONFIGURATION_BYTES_MAX <= size_limits.DOCUMENT_BYTES_MAX < size_limits.MESSAGE_BYTES_MAX
+    assert size_limits.MESSAGE_BYTES_MAX < size_limits.FRAME_BYTES_MAX < 2**32
 
 
 @pytest.mark.parametrize("place", ['<cib x="&a6;"/>', "<cib>&a6;</cib>"])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cib.disk.moved_values import redact_secrets, secret_pairs
+from cib.disk.secret_redaction import redact_secrets, secret_pairs
 
 PAIR = (b"a-pw", b"passwd")
 

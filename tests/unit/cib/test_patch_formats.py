@@ -7,7 +7,7 @@ import pytest
 from cib.document import Document
 from cib.errors import OldDataError, PatchError
 from cib.operations import apply_requests
-from cib.patches.input import apply_input
+from cib.patches.user_supplied import apply_input
 from cib.requests import Request
 
 OLDER = b"""<diff crm_feature_set="3.0.6">

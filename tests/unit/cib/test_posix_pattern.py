@@ -8,8 +8,8 @@ from random import Random
 
 import pytest
 
-from cib.values.posix_pattern import PosixPattern
-from cib.values.posix_syntax import SIZE_MAX, PatternError
+from cib.values.regex_matcher import PosixPattern
+from cib.values.regex_parser import SIZE_MAX, PatternError
 
 GROUPS = 10
 LIBC = ctypes.CDLL(None)

@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from cib.disk.start import DocumentOrigin
+from cib.disk.startup_recovery import DocumentOrigin
 from cib.document import Document
 from cib.replication.events import Persist, Persisted
 from cib.replication.history import HistoryPoint

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from cib.access.lists import Subject, access_for
+from cib.access.acls import Subject, access_for
 from cib.checks import check
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.tree.xml import Element, parse_cib, serialise
-from cib.upgrade.present_form import upgrade_in_memory, upgrade_with_status
+from cib.upgrade.in_memory import upgrade_in_memory, upgrade_with_status
 
 OLD = """
 <cib validate-with="pacemaker-1.2" admin_epoch="0" epoch="1" num_updates="0">

@@ -10,8 +10,8 @@ from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER
 from cib.requests import Request
 from cib.schema import validate
 from cib.settings import add_node
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 from tests.unit.cib.replicas import Cluster, count_up, has, resource
 
 

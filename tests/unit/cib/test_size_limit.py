@@ -13,10 +13,10 @@ from cib.requests import Request
 from cib.tree import size_limit
 from cib.tree.size_limit import MEASURE_EVERY_MS, SizeLimit, size_of
 from cib.tree.xml import Element, parse_cib
-from cib.typed.initial import empty_document
-from ipc.limits import MIB
+from cib.typed.empty_cib import empty_document
+from ipc.size_limits import MIB
+from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired
-from ipc.units import Milliseconds
 
 LIMIT = 16 * MIB
 

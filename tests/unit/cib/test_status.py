@@ -35,7 +35,7 @@ from cib.typed.changes import (
     ResourceHistoryRemoved,
     classify,
 )
-from cib.typed.initial import empty_document
+from cib.typed.empty_cib import empty_document
 
 VIP = HistoryResource("vip", "ocf", "heartbeat", "IPaddr2")
 START = OperationRecord(

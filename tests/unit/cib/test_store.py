@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from cib.disk.start import DocumentOrigin, UnusableError
+from cib.disk.startup_recovery import DocumentOrigin, UnusableError
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import Validator
 from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
 from cib.replication.history import HistoryPoint, Stamp, confirm, extend
 from cib.store import CONFLICTING_COPIES_MAX, DOCUMENT, RECORD, Store, reason_of
-from cib.typed.initial import empty_document
+from cib.typed.empty_cib import empty_document
 from cib.values.reports import Report
 from tests.unit.cib.recorded_files import RecordedFiles, remains
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
 from cib.operations import perform, read
 from cib.requests import Request

@@ -8,10 +8,10 @@ from starlette.testclient import TestClient
 
 from console.document_source import FileOrigin
 from console.page_thread import PageThread
-from console.picture import SnapshotCache
+from console.snapshot import SnapshotCache
 from console.web.application import application
-from console.web.guard import RequestGuard
-from console.web.own_login import LocalAuthenticator
+from console.web.local_login import LocalAuthenticator
+from console.web.request_guard import RequestGuard
 
 HOST = "127.0.0.1:7630"
 

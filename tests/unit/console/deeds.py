@@ -20,7 +20,7 @@ from crmd.messages import (
     FencingChecked,
     UpdateAttribute,
 )
-from manage.simulation.modifications import OFFLINE, Injections, NodeModified
+from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
 from manage.simulation.status_copy import StatusCopy
 from manage.status.model import NodeView
 from manage.status.reader import read_status

@@ -14,7 +14,7 @@ import httpx2
 import msgspec
 from msgspec.structs import replace
 
-from cib.access.lists import Subject, access_for, restrictions_for
+from cib.access.acls import Subject, access_for, restrictions_for
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
@@ -22,15 +22,15 @@ from console.page_thread import PageThread
 from console.privileged.client import PrivilegedClient
 from console.privileged.connections import Connections
 from console.privileged.logins import SessionManager
-from console.privileged.questions import RequestHandler
+from console.privileged.request_handler import RequestHandler
 from console.web.application import application
-from console.web.guard import LoginQuotas, RequestGuard
 from console.web.login import NodeAuthenticator
 from console.web.other_consoles import Peers
-from console.web.subjects import Subscriptions
+from console.web.request_guard import LoginQuotas, RequestGuard
+from console.web.subscriptions import Subscriptions
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
-from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident
+from crmd.incidents.storage import NodeIncidents
 from crmd.messages import (
     ActFor,
     ApplyCib,
@@ -56,12 +56,13 @@ from crmd.messages import (
     Subscribe,
     WaitIdle,
 )
-from crmd.serving.outline import outline
+from crmd.serving.cluster_summary import outline
 from crmd.wire import decode_request, encode
-from ipc import exit_codes, unix
-from ipc.directories import NodeDirectories
-from ipc.note import Note
-from manage.ground.failure import Failure
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.transport import unix_sockets
+from manage.common.failure import Failure
 from manage.status.finding import WELL, Finding
 from pengine.wire import Seen
 from tests.unit.console import deeds
@@ -83,7 +84,7 @@ class Controller:
         self.document = document
         self.users: list[str] = []
         self.subscribed = 0
-        self.acting: dict[unix.Connection, str] = {}
+        self.acting: dict[unix_sockets.Connection, str] = {}
         self.writers: list[str] = []
         """Who has changed something, in order."""
         self.former: list[str] = []
@@ -95,18 +96,18 @@ class Controller:
         self.seen: Seen | None = None
         self.orders: list[ClientRequest] = []
         """What was asked besides, in order."""
-        self._connections: list[unix.Connection] = []
+        self._connections: list[unix_sockets.Connection] = []
         self.state = ClusterState(0, "n1", "n1", "S_IDLE", 1, ("n1", "n2"), True, "votes", True, (0, 5, 2))
 
     async def start(self, directory: Path) -> None:
         """Let tools in."""
-        self._server = await unix.serve(directory / "crmd.socket", self._serve)
+        self._server = await unix_sockets.serve(directory / "crmd.socket", self._serve)
 
     def stop(self) -> None:
         """Let nobody in any more; who is in stays."""
         self._server.close()
 
-    async def _serve(self, connection: unix.Connection) -> None:
+    async def _serve(self, connection: unix_sockets.Connection) -> None:
         """One connection."""
         self._connections.append(connection)
         while (payload := await connection.receive()) is not None:
@@ -167,7 +168,7 @@ class Controller:
         self.change(document.to_bytes().decode())
         return CibApplied(request.id, (0, 6, 0), 2, 2, results)
 
-    def _seen_by(self, connection: unix.Connection, number: int) -> CibContent | Failed:
+    def _seen_by(self, connection: unix_sockets.Connection, number: int) -> CibContent | Failed:
         """What the access lists let a user read of the document."""
         document = Document.from_bytes(self.document.encode()) if self.document else None
         access = access_for(document, Subject(self.acting.get(connection, ""))) if document is not None else None

@@ -20,17 +20,17 @@ from uvicorn import Server
 from cib.document import Document
 from console.document_source import ConnectionStatus, FileOrigin
 from console.page_thread import PageThread
-from console.picture import SnapshotCache
 from console.privileged.root_files import NoSuchFile, RootFiles
+from console.snapshot import SnapshotCache
 from console.web.application import application
-from console.web.guard import RequestGuard
 from console.web.other_consoles import UnreachableConsole
 from console.web.request_context import RequestContext
+from console.web.request_guard import RequestGuard
 from console.web.server import configuration
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import Backend, FileBackend
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from tests.unit.console.browsing import HOST
 from tests.unit.console.clusters import SECRET
 from tests.unit.crmsh.past import BEGAN, PastNode

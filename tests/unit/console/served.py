@@ -18,7 +18,7 @@ from console.web.server import configuration
 from console.web.user_feed import UserFeed
 from crmd.messages import CibChanged
 from crmd.wire import encode
-from ipc import unix
+from ipc.transport import unix_sockets
 from tests.unit.console.chromium import Window
 from tests.unit.console.living import House, house, user_line
 
@@ -54,7 +54,7 @@ class Served:
         after.set_attribute(after.root, "num_updates", str(before.version.num_updates + 1))
         controller.document = after.to_bytes().decode()
         message = encode(CibChanged(1, diff(before, after).to_xml(), after.version))
-        connections: list[unix.Connection] = vars(controller)["_connections"]
+        connections: list[unix_sockets.Connection] = vars(controller)["_connections"]
         for connection in connections:
             self.do(connection.send, message)
 

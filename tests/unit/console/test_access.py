@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.privileged import session_answers
+from console.privileged import session_requests
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 from tests.unit.console.test_hidden import DOCUMENT
@@ -54,7 +54,7 @@ def test_users_credentials_and_sessions_are_listed(tmp_path: Path) -> None:
 def test_ordinary_users_see_and_revoke_only_their_own_credentials(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
+    monkeypatch.setattr(session_requests, "HOLDS_S", 0)
 
     async def play() -> None:
         both = limited(READS_ALL).replace("</acls>", '<acl_target id="bob"><role id="r"/></acl_target></acls>')

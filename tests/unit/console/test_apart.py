@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from console.actions import side_process
-from console.actions.side_process import ForkedWorker
+from console.actions import forked_worker
+from console.actions.forked_worker import ForkedWorker
 from console.page_thread import PageThread
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 
 def ask(work):
@@ -39,7 +39,7 @@ def test_failures_and_crashes_are_reported(capfd: pytest.CaptureFixture[str]) ->
 
 
 def test_endless_work_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(side_process, "ELAPSED_S_MAX", 0.1)
+    monkeypatch.setattr(forked_worker, "ELAPSED_S_MAX", 0.1)
     with pytest.raises(Failure, match="ended without a result"):
         ask(lambda: time.sleep(1000))
 

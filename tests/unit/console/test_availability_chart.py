@@ -3,8 +3,8 @@
 import time
 from pathlib import Path
 
-from console.answers.availability_chart import SERVICES_MAX, availability_chart
-from console.answers.incidents import incident_view
+from console.view_models.availability_chart import SERVICES_MAX, availability_chart
+from console.view_models.incidents import incident_view
 from crmd.incidents.records import Outage
 from manage.history.incidents import Incidents
 from tests.unit.console.clusters import WELL

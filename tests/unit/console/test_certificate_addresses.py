@@ -7,7 +7,7 @@ import pytest
 
 from console.privileged import process
 from console.privileged.certificate import NAMES_MAX
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 
 def virtual_ip(number):

@@ -34,8 +34,8 @@ class Other(Peers):
 def test_peer_status_names_its_source_and_updates_live(
     console: Served, window: Window, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("console.web.stream.TICK_S", 0.1)
-    monkeypatch.setattr("console.web.elsewhere._KEPT_S", 0)
+    monkeypatch.setattr("console.web.event_stream.TICK_S", 0.1)
+    monkeypatch.setattr("console.web.peer_status._KEPT_S", 0)
     other = vars(console.here.subjects)["_peers"] = Other(tmp_path / "cib.xml")
     console.do(console.here.controller.stop)
     console.do(console.here.controller.hang_up)

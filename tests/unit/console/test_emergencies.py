@@ -12,7 +12,7 @@ from urllib.parse import parse_qs, urlsplit
 import httpx2
 import pytest
 
-from console.web import confirming
+from console.web import action_confirmation
 from crmd.messages import ConfirmFenced, Fence, FenceRecord
 from tests.unit.console import deeds
 from tests.unit.console.browsing import looks_again
@@ -106,8 +106,8 @@ def test_an_online_node_cannot_be_confirmed_as_off(tmp_path: Path) -> None:
 
 
 def test_a_slow_preview_can_be_skipped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.actions.order_queue.preview", lambda *given: time.sleep(100))
-    monkeypatch.setattr("console.web.acting.PATIENCE_S", 0.1)
+    monkeypatch.setattr("console.actions.action_queue.preview", lambda *given: time.sleep(100))
+    monkeypatch.setattr("console.web.action_routes.PATIENCE_S", 0.1)
 
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/act?action=resource.stop&name=web")
@@ -132,13 +132,13 @@ def test_dangerous_actions_require_a_recent_login(tmp_path: Path, monkeypatch: p
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=node.fence&name=n2")
         shown = person.page
-        monkeypatch.setattr(confirming, "FRESH_LOGIN_S", -1)
+        monkeypatch.setattr(action_confirmation, "FRESH_LOGIN_S", -1)
         told = await person.agrees("Fence n2", confirm="n2")
         assert "Log in again first." in told
         back = urlsplit(re.findall(r'href="(/login[^"]*)"', person.page)[0]).query
         assert parse_qs(back) == {"to": ["/act?action=node.fence&name=n2"]}
         assert here.controller.orders == []
-        monkeypatch.setattr(confirming, "FRESH_LOGIN_S", 600)
+        monkeypatch.setattr(action_confirmation, "FRESH_LOGIN_S", 600)
         person.page = shown
         assert (await person.agrees("Fence n2", confirm="n2")).startswith("Done")
 

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from bench.generated import mixed
-from console.answers.remedies import remedy_view
-from console.answers.wording import begun
 from console.document_source import FileOrigin
-from console.picture import SnapshotCache
+from console.snapshot import SnapshotCache
+from console.view_models.capitalisation import begun
+from console.view_models.remedies import remedy_view
 from crmd.incidents.records import Incident, Outage, Step
 from crmd.messages import FenceRecord
-from manage.ground.remedy import advise
-from manage.status.served import read_status_with_services
+from manage.common.remedy import advise
+from manage.status.service_status import read_status_with_services
 from pengine.wire import Seen
 from stonith.messages import FencingState
 from tests.unit.console.browsing import Browser
@@ -119,7 +119,7 @@ def test_incidents_have_a_headline_and_a_timeline(tmp_path: Path, monkeypatch) -
 
 
 def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr("crmd.serving.outline.HISTORIES_MIN", 6)
+    monkeypatch.setattr("crmd.serving.cluster_summary.HISTORIES_MIN", 6)
     monkeypatch.setattr("console.cluster_feed.OUTLINE_S", 0.01)
 
     def becomes(here: House, document: str) -> None:

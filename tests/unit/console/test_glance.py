@@ -8,14 +8,14 @@ import pytest
 
 from bench.generated import Situation, mixed
 from cib.patches.patch import Create, Delete, Patch
-from console.answers.last_operations import events
-from console.answers.nodes import nodes
-from console.answers.resources import rows
 from console.document_source import FileOrigin, LoadedCib
-from console.picture import NEWEST, Snapshot, SnapshotCache
-from manage.status.followed_document import IncrementalState
+from console.snapshot import NEWEST, Snapshot, SnapshotCache
+from console.view_models.last_operations import events
+from console.view_models.nodes import nodes
+from console.view_models.resources import rows
 from manage.status.health import findings
-from pengine.local_zone import process_zone
+from manage.status.incremental_state import IncrementalState
+from pengine.local_timezone import process_zone
 from tests.unit.console.clusters import AT, SICK, WELL, cluster, node, operation
 
 STARTING = operation("job", "start", 193).replace('op-status="0"', 'op-status="-1"').replace("last_failure", "last")

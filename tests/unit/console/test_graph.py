@@ -4,7 +4,7 @@ import re
 from itertools import pairwise
 from pathlib import Path
 
-from console.answers.resource_graph import BOXES_MAX, COMPONENT_BOXES_MAX
+from console.view_models.resource_graph import BOXES_MAX, COMPONENT_BOXES_MAX
 from tests.unit.console.browsing import Browser
 from tests.unit.console.clusters import SICK, WELL
 from tests.unit.console.example_shop import SHOP, extended, primitives

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from manage.ground.remedy import advise
+from manage.common.remedy import advise
 from manage.status.background_checks import not_run
 from manage.status.finding import WRONG, Finding
 from tests.unit.console.clusters import AT, HEALTHY

@@ -12,7 +12,7 @@ import httpx2
 import pytest
 
 from console.privileged.messages import LoggedIn
-from console.web.stream import events_of
+from console.web.event_stream import events_of
 from tests.unit.console.clusters import SECRET, SICK
 from tests.unit.console.living import HOST, house, user_line
 

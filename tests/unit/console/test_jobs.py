@@ -6,9 +6,9 @@ import os
 
 import pytest
 
+from console.actions.definitions import Order
 from console.actions.jobs import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
-from console.actions.kinds import Order
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 
 def job(name: str) -> Job:

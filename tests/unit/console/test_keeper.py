@@ -32,12 +32,12 @@ from console.privileged.messages import (
     Refused,
     Switch,
 )
-from console.privileged.questions import QUESTIONS_MAX, RequestHandler
+from console.privileged.request_handler import QUESTIONS_MAX, RequestHandler
 from console.privileged.sessions import RENEWED_S, VALID_S, LoginSession, read, renewed, sign
-from crmd.remote_access.files import SESSIONS, UnusableFile
+from crmd.remote_access.credential_files import SESSIONS, UnusableFile
 from crmd.remote_access.limits import WRONG_MAX
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 from tests.unit.console.living import user_line
 from tests.unit.console.test_reading import content
 
@@ -202,7 +202,7 @@ def test_a_valid_session_has_only_its_users_permissions(tmp_path: Path) -> None:
 
 
 def test_request_floods_are_throttled_without_granting_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
+    monkeypatch.setattr("console.privileged.request_handler.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
         notes: list[Note] = []

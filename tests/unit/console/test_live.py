@@ -13,7 +13,7 @@ import pytest
 
 from console.privileged.logins import WORD_S
 from console.privileged.messages import LoggedIn
-from console.web.stream import events_of
+from console.web.event_stream import events_of
 from crmd.messages import FenceRecord
 from stonith.messages import FencingState
 from tests.unit.console.browsing import looks_again
@@ -121,7 +121,7 @@ def test_login_has_no_open_redirect(tmp_path: Path, to: str) -> None:
 
 
 def test_wrong_passwords_are_throttled_and_logged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
+    monkeypatch.setattr("console.privileged.request_handler.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
@@ -202,7 +202,7 @@ def test_failed_fencing_is_shown_without_a_cib_change(
 
 
 def test_the_stream_reports_changes_and_logout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.web.stream.TICK_S", 0.1)
+    monkeypatch.setattr("console.web.event_stream.TICK_S", 0.1)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here:
@@ -322,7 +322,7 @@ async def _always() -> bool:
 
 
 def test_a_cib_over_the_memory_limit_is_not_loaded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("manage.status.sent_document.memory_left", lambda: 1000)
+    monkeypatch.setattr("manage.status.cib_subscription.memory_left", lambda: 1000)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
@@ -335,7 +335,7 @@ def test_a_cib_over_the_memory_limit_is_not_loaded(tmp_path: Path, monkeypatch: 
 
 
 def test_a_large_cib_shows_a_loading_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("manage.status.sent_document.LARGE_BYTES", 1000)
+    monkeypatch.setattr("manage.status.cib_subscription.LARGE_BYTES", 1000)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:

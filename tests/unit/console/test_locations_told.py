@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
-from console.answers.metrics import metrics
+from console.view_models.metrics import metrics
 from manage.actions.constraint_listing import listing
-from manage.configuration.dot import dot_of
+from manage.configuration.graphviz_output import dot_of
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.console.clusters import WELL
 from tests.unit.console.test_glance import picture_of

@@ -14,7 +14,7 @@ import pytest
 from cib.requests import Request
 from console.privileged.messages import LoggedIn, Refused
 from crmd.client import Client, ClientError
-from ipc.blocking import FramedSocket
+from ipc.transport.blocking_client import FramedSocket
 from tests.unit.console.clusters import HEALTHY
 from tests.unit.console.living import HOST, house, user_line
 
@@ -23,7 +23,7 @@ FROM_HERE = {"origin": HOST}
 
 
 def test_throttled_logins_report_the_retry_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
+    monkeypatch.setattr("console.privileged.request_handler.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as program:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.serving.outline import HISTORIES_MIN
+from crmd.serving.cluster_summary import HISTORIES_MIN
 from tests.unit.console.living import house
 from tests.unit.console.test_emergencies import Person
 from tests.unit.console.test_first_page import says_soon

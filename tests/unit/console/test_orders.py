@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
+from console.actions.catalogue import KINDS, action_for_remedy, command_of, kind_of
+from console.actions.definitions import Order, simulate_action
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import Order, simulate_action
-from console.actions.orders import KINDS, action_for_remedy, command_of, kind_of
 from crmsh.levels.framework import Level
 from crmsh.levels.node import LEVEL as NODE
 from crmsh.levels.resource import LEVEL as RESOURCE
 from crmsh.levels.site import LEVEL as SITE
 from manage.backend import FileBackend
-from manage.ground.remedy import Remedy
+from manage.common.remedy import Remedy
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import LOST, WELL
 

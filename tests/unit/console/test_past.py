@@ -12,11 +12,11 @@ from starlette.testclient import TestClient
 
 from console.document_source import ClusterOrigin, open_origin
 from console.page_thread import PageThread
-from console.picture import SnapshotCache
+from console.snapshot import SnapshotCache
 from console.web.application import application
-from console.web.guard import RequestGuard
-from console.web.own_login import LocalAuthenticator
-from ipc.note import Note
+from console.web.local_login import LocalAuthenticator
+from console.web.request_guard import RequestGuard
+from ipc.log.record import Note
 from tests.unit.console import chromium
 from tests.unit.console.browsing import HOST
 from tests.unit.console.clusters import HOSTILE_TEXT, SECRET

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ipc.note import Note
+from ipc.log.record import Note
 from tests.unit.console.chromium import DESK, PHONE, Chromium
 from tests.unit.console.pasts import FRAME, Node, serving, with_power
 from tests.unit.console.test_accessible import barriers

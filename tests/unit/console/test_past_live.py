@@ -11,10 +11,10 @@ import pytest
 from msgspec.structs import replace
 
 from console.actions import audit_log
+from console.actions.catalogue import Order
 from console.actions.jobs import DONE, FAILED, Job
-from console.actions.orders import Order
-from console.privileged import session_answers
-from ipc.note import Note, render
+from console.privileged import session_requests
+from ipc.log.record import Note, render
 from tests.unit.console.clusters import SECRET, WELL
 from tests.unit.console.living import house, user_line
 from tests.unit.console.pasts import FRAME, Node
@@ -30,7 +30,7 @@ def _zone(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_history_requires_full_read_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
+    monkeypatch.setattr(session_requests, "HOLDS_S", 0)
     written = time.strftime("%Y-%m-%d %H:%M:%S")
     (tmp_path / "ha-log").write_text(f"{written} n1 x[1] error: only for some\n")
     (tmp_path / "cib").mkdir()

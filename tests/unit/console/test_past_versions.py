@@ -159,7 +159,7 @@ def test_undo_requires_viewing_the_version_first(alpha: Node) -> None:
 
 
 def test_large_versions_are_evicted_from_the_undo_cache(alpha: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.history.undoing.KEPT_CHARACTERS_MAX", 1)
+    monkeypatch.setattr("console.history.rollback.KEPT_CHARACTERS_MAX", 1)
     for version in ("0.2", "0.3"):
         alpha.get(f"/history/versions/{version}")
     found = [alpha.get(f"/act?action=version.take-back&name={version}").status_code for version in ("0.2", "0.3")]

@@ -17,10 +17,10 @@ from uvicorn import Server
 from console.privileged.messages import LoggedIn
 from console.web.request_context import RequestContext
 from console.web.server import configuration
-from crmd.remote_access.files import SESSIONS
+from crmd.remote_access.credential_files import SESSIONS
 from ipc import exit_codes
 from manage.certificates import issue_for_browsers, make_ca
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 

@@ -5,14 +5,14 @@ from datetime import UTC
 
 import pytest
 
+from console.actions.action_queue import ActionQueue
 from console.actions.controller_check import NOT_CHECKED, checked
-from console.actions.kinds import Order
-from console.actions.order_queue import ActionQueue
+from console.actions.definitions import Order
 from console.document_source import LoadedCib
-from console.picture import Snapshot
+from console.snapshot import Snapshot
 from crmd.messages import TryWrites
-from manage.ground.failure import Failure
-from manage.status.live_parts import query_controller_status
+from manage.common.failure import Failure
+from manage.status.controller_status import query_controller_status
 from tests.unit.crmsh.staged import backend_of, cluster_with, isolate
 
 

@@ -13,7 +13,7 @@ import httpx2
 import msgspec
 
 from console.privileged.process import Console
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 
 WITHOUT_RIGHTS = "nobody"

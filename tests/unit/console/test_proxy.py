@@ -14,11 +14,11 @@ from starlette.testclient import TestClient
 from uvicorn import Server
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
-from console.privileged.serving import path_of, proxy_of
-from console.web.below_path import UrlPrefixMiddleware
+from console.privileged.web_settings import path_of, proxy_of
 from console.web.other_consoles import use_node_certificate
 from console.web.pages import STATIC
 from console.web.server import configuration
+from console.web.url_prefix import UrlPrefixMiddleware
 from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import HOSTILE, WELL

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from console.privileged import session_answers
+from console.privileged import session_requests
 from console.privileged.messages import LoggedIn
 from console.privileged.root_files import NoSuchFile, RootFiles
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import House, house, user_line
 
@@ -90,7 +90,7 @@ async def log_as_read_by(user: str, here: House) -> bytes:
 
 
 def test_reading_logs_requires_full_read_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
+    monkeypatch.setattr(session_requests, "HOLDS_S", 0)
     (tmp_path / "ha-log").write_text("what happened")
 
     async def play() -> None:
@@ -116,11 +116,11 @@ def test_reading_logs_requires_full_read_access(tmp_path: Path, monkeypatch: pyt
 def test_the_cib_on_disk_authorises_reads_while_the_cluster_is_down(tmp_path: Path) -> None:
     places = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     places.cib.mkdir()
-    with pytest.raises(session_answers.Unknown):
-        session_answers.ReadRights(places).reads_all("alice")
+    with pytest.raises(session_requests.Unknown):
+        session_requests.ReadRights(places).reads_all("alice")
     for document, reads in ((WELL, True), (limited(READS_ALL), True), (limited(HIDES), False)):
         (places.cib / "cib.xml").write_text(document)
-        assert session_answers.ReadRights(places).reads_all("alice") is reads
+        assert session_requests.ReadRights(places).reads_all("alice") is reads
     (places.cib / "cib.xml").write_text("<nonsense")
-    with pytest.raises(session_answers.Unknown):
-        session_answers.ReadRights(places).reads_all("alice")
+    with pytest.raises(session_requests.Unknown):
+        session_requests.ReadRights(places).reads_all("alice")

@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
-from console.actions import orders
+from console.actions import catalogue
+from console.actions.acl_actions import KINDS
+from console.actions.catalogue import Order
+from console.actions.definitions import needs_cluster
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import needs_cluster
-from console.actions.of_access import KINDS
-from console.actions.orders import Order
-from console.answers.access import TrialAs, permitted_tasks
-from console.answers.permitted_orders import OPERATING
-from manage.actions.access_roles import role_of
-from manage.ground.failure import Failure
+from console.view_models.access import TrialAs, permitted_tasks
+from console.view_models.permitted_actions import OPERATING
+from manage.actions.acl_roles import role_of
+from manage.common.failure import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.console.test_live import done
@@ -81,23 +81,25 @@ def test_operators_can_run_routine_actions() -> None:
         Order("node.online", "n1"),
     ):
         own = TrialAs(document, ALICE)
-        orders.KINDS[order.action].work(own, order, lambda told: None)
+        catalogue.KINDS[order.action].work(own, order, lambda told: None)
         document = own.document
     assert b"cli-ban-web-on-all-nodes" in document.to_bytes()
     for order in (Order("resource.unmanage", "web"), Order("resource.delete", "web"), Order("cluster.maintenance")):
         with pytest.raises(Failure, match="the ACLs do not allow user alice"):
-            orders.KINDS[order.action].work(TrialAs(document, ALICE), order, lambda told: None)
+            catalogue.KINDS[order.action].work(TrialAs(document, ALICE), order, lambda told: None)
 
 
 NAMES = {"resource": "web", "node": "n1", "access": "alice", "cluster": ""}
-WRITTEN = [name for name, kind in orders.KINDS.items() if not needs_cluster(kind) and name.partition(".")[0] in NAMES]
+WRITTEN = [
+    name for name, kind in catalogue.KINDS.items() if not needs_cluster(kind) and name.partition(".")[0] in NAMES
+]
 """Orders that only write into the configuration."""
 
 
 @pytest.mark.parametrize("action", WRITTEN)
 def test_operators_are_offered_only_permitted_actions(action: str) -> None:
     document = Document.from_bytes(cluster_with("operate").encode())
-    kind, order = orders.KINDS[action], Order(action, NAMES[action.partition(".")[0]])
+    kind, order = catalogue.KINDS[action], Order(action, NAMES[action.partition(".")[0]])
     own, refusal = TrialAs(document, ALICE), ""
     try:
         kind.work(own, order, lambda told: None)

@@ -9,8 +9,8 @@ from cib.document import Document
 from cib.patchset import diff
 from crmd.alerts.configuration import alerts
 from crmd.alerts.environment import timestamp, variables
+from crmd.alerts.event_detection import AlertWatch
 from crmd.alerts.events import AlertEvent, fencing_event, node_event, resource_event
-from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, ExecutorGone, FencingRecorded, FromExecutor, FromHeartbeat
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, View, ViewInstalled, ViewLost, Welcome
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus

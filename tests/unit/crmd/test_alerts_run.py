@@ -14,10 +14,10 @@ import pytest
 
 from cib.document import Document
 from crmd.alerts import dispatcher, worker
+from crmd.alerts.agent_runner import MARK, MARK_PREFIX, AlertEnded, AlertRun, run
 from crmd.alerts.dispatcher import AlertDispatcher
-from crmd.alerts.running import MARK, MARK_PREFIX, AlertEnded, AlertRun, run
 from crmd.events import CibReplaced, ExecutorGone
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from tests.unit.crmd.test_alerts import document, view
 
 WAIT_S = 60

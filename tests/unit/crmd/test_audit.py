@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from cib.requests import Request
-from crmd.asker import Requester, one_line, program_name
 from crmd.messages import (
     ApplyCib,
     CibApplied,
@@ -21,10 +20,11 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
+from crmd.requester import Requester, one_line, program_name
 from crmd.serving.audit import begun, ended, is_lasting, summarise
-from ipc import counted_notes
-from ipc.counted_notes import RateLimitedLog
-from ipc.note import Note, render
+from ipc.log import rate_limit
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Note, render
 
 ANNA = Requester("anna", 1000, "crm", 1234)
 APPLIED = CibApplied(1, (0, 7, 0), 2, 2)
@@ -132,7 +132,7 @@ def test_nobody_writes_lines_of_his_own_into_the_log() -> None:
 
 
 def test_of_a_flood_the_first_lines_are_told_and_then_numbers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(counted_notes, "PAUSE_S", 0.05)
+    monkeypatch.setattr(rate_limit, "PAUSE_S", 0.05)
     seen: list[Note] = []
 
     async def flood() -> None:

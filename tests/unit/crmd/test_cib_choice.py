@@ -8,7 +8,7 @@ from crmd.dc.cib_choice import chosen_member
 from crmd.dc.join import JoinMember, JoinPhase
 from crmd.peer_messages import JoinRequest, Term
 from heartbeat.messages import Member
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 
 def member(name: str, epoch: int, stamp: int, *, cold: bool = False, updates: int = 0, digest: str = "") -> JoinMember:

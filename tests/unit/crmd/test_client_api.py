@@ -12,10 +12,9 @@ import pytest
 from msgspec import msgpack
 from msgspec.structs import replace
 
-from cib.access.own_rights import Part
+from cib.access.rights_summary import Part
 from cib.errors import AccessDeniedError, NotFoundError
 from cib.requests import Request
-from crmd.asker import Requester
 from crmd.async_client import AsyncClient
 from crmd.client import Client, ClientError, NotConnected, WatchEvent
 from crmd.messages import (
@@ -32,13 +31,14 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
+from crmd.requester import Requester
 from crmd.serving.api import MAX_OUTSTANDING, ClientApi
 from crmd.serving.listener import program_at, program_of
 from crmd.serving.subscription import BEHIND_BYTES_MAX
 from crmd.wire import decode_reply, encode
-from ipc import unix
-from ipc.blocking import BlockingConnection
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport import unix_sockets
+from ipc.transport.blocking_client import BlockingConnection
 
 T = TypeVar("T")
 ROOT = Path(__file__).parents[3]
@@ -194,7 +194,7 @@ def test_a_watcher_that_does_not_read_costs_little_and_delays_nobody(node: Node)
 
     async def watch() -> tuple[list[int], list[WatchEvent]]:
         async with await node.api.listen(node.directories.crmd_socket):
-            slow = await unix.connect(node.directories.crmd_socket)
+            slow = await unix_sockets.connect(node.directories.crmd_socket)
             slow.send(encode(Subscribe(7)))
             quick = AsyncClient(node.directories).watch()
             await anext(quick)

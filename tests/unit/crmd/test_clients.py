@@ -5,14 +5,14 @@ import pytest
 from cib.document import Document
 from cib.replication.history import HistoryPoint, start
 from crmd.events import ClientAsked, ToClient
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import Done, Fence, UpdateAttribute, WaitIdle
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import ForwardAnswer
 from crmd.recorded.cib_view import CibView
 from crmd.serving.requests import ToolRequests, ToolWrite
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 NOW = Milliseconds(0)
 

@@ -19,7 +19,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from heartbeat.messages import NodesEmptying, Quorum, QuorumChanged, Transmit
-from ipc.notice import state_topic
+from ipc.status_notices import state_topic
 from lab.simulator.stage import SETTINGS, Stage
 from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, everything_runs_once, running_cluster, three, two
 

@@ -17,7 +17,7 @@ from cib.tree import xml
 from crmd.controller import Controller
 from crmd.events import Effect, Event
 from crmd.messages import ApplyCib, CibApplied, Done, UpdateAttribute
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.stage import Stage
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 

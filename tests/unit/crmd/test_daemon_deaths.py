@@ -10,8 +10,8 @@ from crmd.member.follower import SILENCE_TIMER
 from crmd.messages import ApplyCib, CibApplied, CleanupResource
 from crmd.states import State
 from heartbeat.messages import ClusterSettings
+from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired
-from ipc.units import Milliseconds
 from lab.simulator.stage import Stage
 from lrmd.messages import OcfExit
 from tests.unit.crmd.stack import (

@@ -9,9 +9,9 @@ import pytest
 
 from cib.document import Document
 from crmd.alerts.events import AlertEvent
-from crmd.daemon.daily_check import DailyFencingCheck
+from crmd.daemon.daily_fencing_check import DailyFencingCheck
 from crmd.messages import CheckFencing, ClientReply, ClusterState, Failed, FencingChecked
-from ipc.note import Note
+from ipc.log.record import Note
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import cib, option
 

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from crmd.messages import Disks
-from crmd.serving import disks
-from crmd.serving.disks import DiskReader
+from crmd.serving import disk_status
+from crmd.serving.disk_status import DiskReader
 
 SBD = """#!/bin/sh
 echo "$2" >>"$0.asked"
@@ -40,7 +40,7 @@ def test_nothing_is_said_of_what_is_not_installed(tmp_path):
 
 @pytest.mark.slow
 def test_a_disk_that_hangs_is_unreadable_and_many_questions_cost_one_look(tmp_path, monkeypatch):
-    monkeypatch.setattr(disks, "ANSWER_S", 2)
+    monkeypatch.setattr(disk_status, "ANSWER_S", 2)
     machine(tmp_path, {"etc/default/sbd": 'SBD_DEVICE="/dev/good;/dev/hangs;/dev/gone"', "usr/sbin/sbd": SBD})
     found = {"/dev/good": {"watchdog": 5}, "/dev/hangs": {}, "/dev/gone": {}}
     assert read(tmp_path, 20) == [Disks(number, found) for number in range(20)]

@@ -13,8 +13,8 @@ from crmd.member.election import (
 )
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import Vote
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 
 T0 = Milliseconds(0)
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmd.dc.emptying import blocks_scheduling, drain_notices
+from crmd.dc.draining_nodes import blocks_scheduling, drain_notices
 from crmd.states import State
 
 

@@ -6,15 +6,15 @@ from cib.document import Document
 from cib.operations import apply_requests
 from cib.replication.history import start
 from cib.requests import Request
-from cib.typed.initial import empty_document
+from cib.typed.empty_cib import empty_document
 from crmd.events import ToExecutor
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.local_fencer import FencingOrigin, FencingOver, LocalFencer
-from crmd.member.open_orders import ExecutorRequests
 from crmd.messages import FenceHistory, FenceRecords
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import Term
 from crmd.recorded.cib_view import CibView
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import RunOnce
 from stonith.fencer import Fencer
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from crmd.alerts.remote_watch import RemoteWatch
-from crmd.incidents.facts import NodeLost
+from crmd.alerts.remote_node_changes import RemoteWatch
+from crmd.incidents.observations import NodeLost
 from tests.unit.crmd.test_incidents import look, mail, watching
 from tests.unit.crmd.test_remote_news import FENCED, documents
 from tests.unit.crmsh.remote_samples import CONNECTED, LOST

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.document import Document
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
 
 DEVICES = b"""<cib><configuration><resources>
 <primitive id="a" class="stonith" type="fence_a"/>

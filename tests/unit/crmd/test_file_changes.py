@@ -11,7 +11,7 @@ from crmd.client_errors import ClientError
 from crmd.messages import ChangeFiles, Failed, FilesChanged
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.authkeys_editing import CannotChange
-from heartbeat.crypto.key_box import BadBox, WrappingKeyPair
+from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
 from heartbeat.daemon.reload import changed_keys
 from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, FilesTaken, SealWith, TakeFiles
 from lab.simulator.stage import Stage

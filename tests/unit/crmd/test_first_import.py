@@ -10,11 +10,11 @@ from msgspec.structs import replace
 from cib.document import Document
 from cib.operations import apply_requests
 from cib.requests import Request
-from cib.typed.initial import empty_document
-from crmd.classic.first_import import FirstImport
+from cib.typed.empty_cib import empty_document
+from crmd.classic_import.first_import import FirstImport
 from crmd.messages import ApplyCib, CibApplied, ClusterState, Failed
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 
 HA_CF = "auto_failback on\nnode n1 n2\nucast lo 127.0.0.1\n"
 DC = ClusterState(0, "n1", "n1", "S_POLICY_ENGINE", 1, ("n1",), True, "alone", False, (0, 0, 0))

@@ -6,7 +6,7 @@ import pytest
 
 from cib.typed.status_view import node_history, recorded_agent
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
-from crmd.recorded.clearing import clear_last_failure
+from crmd.recorded.resource_cleanup import clear_last_failure
 from lab.simulator.stage import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib, dummy

@@ -1,11 +1,11 @@
 """Nobody is given anything before every member knows of it, and nobody who may have been reset a moment ago."""
 
 from crmd.dc.admission import Admission
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.outbox import DcOutbox
-from crmd.dc.resets import ClusterFencingStatus
 from crmd.outbox import Say, take
 from crmd.peer_messages import FencingHere, Forward, Term
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 T0 = Milliseconds(0)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.classic.haresources import (
+from crmd.classic_import.haresources import (
     HaresourcesResult,
     ResourceLine,
     Script,
@@ -17,7 +17,7 @@ from crmd.classic.haresources import (
     read_haresources,
 )
 from crmd.start_check import main as start_check
-from ipc.problems import render
+from ipc.text.config_problems import render
 
 PATH = Path("/etc/ha.d/haresources")
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmd.dc.head_start import FENCING_DELAY_MS, fencing_delay_ms
+from crmd.dc.two_node_fencing_delay import FENCING_DELAY_MS, fencing_delay_ms
 from heartbeat.messages import Quorum
 
 SURVIVOR = Quorum(True, "two_node", 1, 2, config_writes=True)

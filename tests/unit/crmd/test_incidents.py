@@ -7,12 +7,11 @@ import msgspec
 import pytest
 
 from cib.typed.changes import OperationRecorded
-from crmd.alerts.remote_watch import FENCED
+from crmd.alerts.remote_node_changes import FENCED
 from crmd.drill_mark import DrillMark
 from crmd.events import FromHeartbeat, Paused
-from crmd.incidents import files
-from crmd.incidents.chronicle import IncidentBuilder, UnfinishedIncidents
-from crmd.incidents.facts import (
+from crmd.incidents import storage
+from crmd.incidents.observations import (
     DrillChanged,
     FactCollector,
     Fenced,
@@ -21,14 +20,15 @@ from crmd.incidents.facts import (
     OperationEnded,
     fact_from_result,
 )
-from crmd.incidents.files import IncidentFiles
+from crmd.incidents.outage_detection import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.records import Incident, Outage, Step, merged
+from crmd.incidents.storage import IncidentFiles
 from crmd.incidents.wording import describe, step_of
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, Quorum, View, ViewInstalled, ViewLost, Welcome
 from lab.soak.soak import compare
 from manage.history.incidents import Incidents, availability, describe_incident, format_bounds
-from pengine.causes.occurrence import Code, Occurrence, Result
-from pengine.explain.service_values import Service, ServicePart
+from pengine.causes.incident_events import Code, Occurrence, Result
+from pengine.explain.service_types import Service, ServicePart
 from tests.unit.crmd.test_alerts import document
 
 
@@ -156,14 +156,14 @@ def test_no_time_counts_twice_nor_outside_of_the_frame():
 
 
 def test_the_file_is_bounded_by_size_and_age_and_survives_a_line_that_was_cut(tmp_path: Path, monkeypatch):
-    monkeypatch.setattr(files, "BYTES_MAX", 4000)
+    monkeypatch.setattr(storage, "BYTES_MAX", 4000)
     now, kept = int(time.time() * 1000), IncidentFiles(tmp_path)
     start = msgspec.json.encode(UnfinishedIncidents(1))
-    kept.keep([msgspec.json.encode(seen("n1", now - files.AGE_MAX_MS - 9000)), b'{"seen_by":["n'], start)
+    kept.keep([msgspec.json.encode(seen("n1", now - storage.AGE_MAX_MS - 9000)), b'{"seen_by":["n'], start)
     assert kept.account(0).incidents == []
     for number in range(100):
         kept.keep([msgspec.json.encode(seen("n1", now + number * 10_000))], None)
-        assert (tmp_path / files.ENDED).stat().st_size <= 4000
+        assert (tmp_path / storage.ENDED).stat().st_size <= 4000
     account = kept.account(0)
     assert account.incidents[-1].began == now + 990_000
     assert account.since == account.incidents[0].ended - 10_000, "what was dropped is not told as a time without any"
@@ -355,7 +355,7 @@ def test_an_isolated_node_does_not_report_the_majority_as_lost():
 )
 def test_steps_of_released_versions_get_codes(tmp_path: Path, text, code, node):
     line = {"seen_by": ["n1"], "steps": [{"at": 1, "text": text}], "ended": 2}
-    (tmp_path / files.ENDED).write_bytes(msgspec.json.encode(line))
+    (tmp_path / storage.ENDED).write_bytes(msgspec.json.encode(line))
     (incident,) = IncidentFiles(tmp_path).account(0).incidents
     assert (incident.cause, incident.code, incident.steps[0].event.node) == (text, code, node)
 
@@ -363,7 +363,7 @@ def test_steps_of_released_versions_get_codes(tmp_path: Path, text, code, node):
 def test_text_is_rendered_from_the_code_unless_the_code_is_from_a_later_version():
     steps = [Step(1, "old wording", event=Occurrence("fenced", "n3")), Step(2, "a flood", event=Occurrence("flood"))]
     data = msgspec.json.encode({"since": 0, "incidents": [Incident(["n1"], steps)]})
-    (incident,) = msgspec.json.decode(data, type=files.NodeIncidents).incidents
+    (incident,) = msgspec.json.decode(data, type=storage.NodeIncidents).incidents
     assert [each.text for each in incident.steps] == ["n3 fenced", "a flood"]
 
 

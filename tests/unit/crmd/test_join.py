@@ -13,8 +13,8 @@ from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term
 from crmd.recorded.cib_view import CibView
 from heartbeat.messages import Member
-from ipc.note import Note
-from ipc.units import Milliseconds
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceTable
 from tests.unit.crmd.without_remotes import no_connections
 

@@ -17,7 +17,7 @@ from crmd.recorded.cib_view import CibView
 from lab.simulator.agents import AgentFault
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceState, ResourceTable
-from manage.actions.waiting import plans_of
+from manage.actions.wait_idle import plans_of
 from manage.status.reader import read_status
 from pengine import worker
 from tests.unit.crmd.stack import cib, dummy, running_cluster

@@ -17,8 +17,8 @@ from crmd.dc.abort_reasons import abort_for
 from crmd.dc.result_verdict import FailureOffsets, Judgement, judge
 from crmd.dc.transition import Transition
 from crmd.outbox import Outbox
-from crmd.recorded.orders import TransitionKey, operation_of
-from ipc.units import Milliseconds
+from crmd.recorded.graph_actions import TransitionKey, operation_of
+from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from pengine.graph import RSC_OP, Action, Graph, ResourceRef, Synapse
 

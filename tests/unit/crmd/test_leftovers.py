@@ -8,7 +8,7 @@ from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import node_history
 from crmd.messages import ApplyCib, CleanupResource, Done
-from crmd.recorded.clearing import clear_last_failure
+from crmd.recorded.resource_cleanup import clear_last_failure
 from lab.simulator.stage import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib, dummy, group

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from crmd.classic.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
-from crmd.classic.to_cib import ImportRefused, describe
+from crmd.classic_import.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
+from crmd.classic_import.to_cib import ImportRefused, describe
 
 HA_CF = """# example
 logfile /var/log/ha-log

@@ -10,13 +10,13 @@ import pytest
 
 from cib.configuration import cluster_options, nodes, resources
 from cib.operations import apply_requests
-from cib.typed.initial import empty_document
-from crmd.classic.files import status_reader
-from crmd.classic.haresources import parse_haresources
-from crmd.classic.plan import ImportPlan
-from crmd.classic.primitives import ScriptPlace, script_finder
-from crmd.classic.to_cib import ImportRefused, LegacySettings, describe, plan_import, requests
-from heartbeat.config.classic_lines import StonithLine
+from cib.typed.empty_cib import empty_document
+from crmd.classic_import.files import status_reader
+from crmd.classic_import.haresources import parse_haresources
+from crmd.classic_import.plan import ImportPlan
+from crmd.classic_import.primitives import ScriptPlace, script_finder
+from crmd.classic_import.to_cib import ImportRefused, LegacySettings, describe, plan_import, requests
+from heartbeat.config.cib_import_settings import StonithLine
 
 CONFIG = Path("/etc/ha.d")
 NODES = ("node1.example.com", "node2.example.com")

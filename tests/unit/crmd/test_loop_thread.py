@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from crmd.daemon.loop_thread import WorkerThread
+from crmd.daemon.worker_thread import WorkerThread
 
 
 def test_results_and_errors_come_in_the_order_of_the_work_into_the_event_loop() -> None:

@@ -1,13 +1,13 @@
 """The member's small cores: results on their way, requests to lrmd, stopping by itself."""
 
 from crmd.events import ToExecutor, ToHeartbeat
-from crmd.member.open_orders import Ending, ExecutorRequests
+from crmd.member.executor_requests import Ending, ExecutorRequests
+from crmd.member.local_resource_stop import LOCAL_STOP_KEY, ActiveResources, EverythingStopped, LocalStop, local_stamp
 from crmd.member.recorder import RESEND_TIMER, Recorder
-from crmd.member.shutdown import LOCAL_STOP_KEY, ActiveResources, EverythingStopped, LocalStop, local_stamp
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import CancelOrder, ForgetOrder, Order, OrderDone, ResultKey, Results, result_key
 from heartbeat.messages import Reset
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import (
     Acknowledge,
     AgentName,

@@ -19,9 +19,9 @@ from crmd.serving.api import LARGE_BYTES, MAX_OUTSTANDING
 from crmd.serving.quotas import CONNECTIONS_MAX, OPEN_OF_ONE_MAX, UNREAD_OF_ONE_MAX
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes
-from ipc.blocking import BlockingConnection, Unreachable
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.transport.blocking_client import BlockingConnection, Unreachable
 from tests.unit.crmd.test_client_api import STATE, Node
 
 READER = 54321
@@ -30,7 +30,7 @@ OF_ONE = CONNECTIONS_MAX // 8
 AS_READER = f"""
 import os, socket, sys
 from crmd.client import Client, ClientError
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 os.chdir(sys.argv[1])
 os.setgroups([])
 os.setgid({READER})
@@ -75,7 +75,7 @@ class Logged(Node):
 
 @pytest.fixture
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Logged:
-    monkeypatch.setattr("ipc.unix.may_enter", lambda _who, _door: True)
+    monkeypatch.setattr("ipc.transport.unix_sockets.may_enter", lambda _who, _door: True)
     return Logged(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
 
 

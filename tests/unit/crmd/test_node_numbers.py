@@ -9,7 +9,7 @@ from cib.requests import Request
 from cib.settings import add_node, remove_node
 from crmd import peer_messages
 from crmd.messages import ApplyCib, Done, UpdateAttribute
-from crmd.recorded.node_numbers import NodeNumbers
+from crmd.recorded.node_ids import NodeNumbers
 from lab.simulator.stage import Stage
 from manage.actions.nodes import add_node as enter_node
 from manage.configuration.working_copy import WorkingCopy

@@ -16,7 +16,7 @@ import pytest
 from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 pytestmark = pytest.mark.slow
 

@@ -5,9 +5,9 @@ import resource
 
 import pytest
 
-from crmd.serving.open_files import OTHERS, connections_that_fit, is_shortage
+from crmd.serving.file_descriptor_limit import OTHERS, connections_that_fit, is_shortage
 from crmd.serving.quotas import CONNECTIONS_MAX
-from ipc.note import Note
+from ipc.log.record import Note
 
 NEEDED = CONNECTIONS_MAX + OTHERS
 

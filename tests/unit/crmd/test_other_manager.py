@@ -1,9 +1,9 @@
 """While another cluster manager runs on a node, this one only looks what runs."""
 
 from cib.settings import set_node_attribute, set_property
-from cib.values.other_manager_mark import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
+from cib.values.other_cluster_manager import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
 from crmd.messages import ApplyCib
-from crmd.recorded.other_manager import passive_notice, probes_only
+from crmd.recorded.other_cluster_manager import passive_notice, probes_only
 from lab.simulator.stage import Stage
 from tests.unit.crmd.stack import attributes_of, cib, dummy, running_cluster
 from tests.unit.crmd.test_left_running import action, graph, left_in

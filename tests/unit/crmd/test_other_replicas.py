@@ -7,7 +7,7 @@ from crmd.events import ClientAsked, ToClient
 from crmd.messages import CibContent, Failed, QueryNode
 from crmd.outbox import Say, take
 from heartbeat.messages import Member, View
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.stage import Stage
 from tests.unit.crmd.stack import two
 from tests.unit.crmd.test_access_in_cluster import answer, cluster

@@ -8,7 +8,7 @@ from crmd.events import FromHeartbeat
 from crmd.member.membership import KnownMembership
 from crmd.messages import ApplyCib
 from heartbeat.messages import Member, Quorum, SelfReset, SelfResets, View, ViewInstalled
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lab.simulator.stage import Stage
 from tests.unit.crmd.stack import STACK, cib, everything_runs_once, option
 

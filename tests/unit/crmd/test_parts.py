@@ -4,20 +4,20 @@ from cib.document import Document
 from cib.operations import apply_requests
 from cib.replication.history import start
 from cib.requests import Request
-from cib.typed.initial import empty_document
+from cib.typed.empty_cib import empty_document
 from crmd.events import ControllerSettings, ToHeartbeat
-from crmd.leaving import NodeShutdown
 from crmd.local_replica import MarkWrite, NodeWrite
 from crmd.member.accepted_dc import OfferVerdict
 from crmd.member.follower import Follower, LetGo
 from crmd.member.local_executor import LocalExecutor
+from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
 from crmd.member.membership import KnownMembership, describe_view
-from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
+from crmd.node_shutdown import NodeShutdown
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import NO_TERM, Offer, OrderDone, Term
 from crmd.recorded.cib_view import CibView
 from heartbeat.messages import ClusterSettings, Member, Quorum, StopWaits, View, ViewInstalled, Welcome
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.without_remotes import no_connections
 

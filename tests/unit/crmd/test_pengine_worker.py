@@ -10,10 +10,10 @@ from cib.document import Document
 from cib.operations import apply_requests
 from cib.patches.patch import Patch
 from cib.requests import Request
-from cib.typed.initial import empty_document
-from crmd.daemon.pengine_worker import SchedulerProcess
+from cib.typed.empty_cib import empty_document
+from crmd.daemon.scheduler_process import SchedulerProcess
 from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
-from ipc.note import Note
+from ipc.log.record import Note
 
 ROOT = Path(__file__).parents[3]
 REAL = [

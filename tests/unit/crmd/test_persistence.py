@@ -14,7 +14,7 @@ from cib.store import Store
 from cib.tree.xml import parse_cib
 from crmd.daemon import persistence
 from crmd.daemon.persistence import BEHIND_S_MAX, Persistence
-from ipc.note import Note
+from ipc.log.record import Note
 from tests.unit.cib.test_store import Writer, nothing_wrong
 
 

@@ -8,7 +8,7 @@ from cib.configuration import node_id
 from cib.document import Document
 from cib.requests import Request
 from cib.typed.status_view import transient_attributes
-from cib.typed.transient import may_affect_scheduling
+from cib.typed.transient_node_attributes import may_affect_scheduling
 from crmd.events import ClientAsked
 from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, DELETED_MAX, PrivateAttributes, limit_error
 from crmd.messages import ApplyCib, Done, Failed, PrivateValues, QueryPrivate, UpdateAttribute

@@ -5,9 +5,9 @@ from collections.abc import Callable
 
 from crmd.daemon.event_loop import EventPump
 from crmd.events import Effect, Event, HeartbeatGone, Paused, ScheduleFailed, WallClock
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 
 class Bench:

@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
-from crmd.asker import Requester
 from crmd.messages import ApplyCib, CibContent, ClientReply, ClientRequest, Done, Failed, QueryCib, QueryNode
+from crmd.requester import Requester
 from crmd.serving import api as client_api
 from crmd.serving.api import ClientApi
 from crmd.serving.query_process import QueryLimitExceeded, QueryProcesses
 from crmd.wire import decode_reply, encode
-from ipc import unix
+from ipc.transport import unix_sockets
 
 ELEMENTS = 2000
 DOCUMENT = b"<cib>" + b"".join(b'<a id="x%d"/>' % number for number in range(ELEMENTS)) + b"</cib>"
@@ -98,13 +98,13 @@ class Node:
     def version(self) -> tuple[int, int, int]:
         return (0, 1, 0)
 
-    def run(self, scenario: Callable[[Callable[[], Awaitable[unix.Connection]]], Awaitable[None]]) -> None:
+    def run(self, scenario: Callable[[Callable[[], Awaitable[unix_sockets.Connection]]], Awaitable[None]]) -> None:
         """Let clients connect."""
 
         async def live() -> None:
             self._api = ClientApi(self, self._ask, self._none, lambda error: pytest.fail(str(error)))
             async with await self._api.listen(self._socket):
-                await scenario(lambda: unix.connect(self._socket))
+                await scenario(lambda: unix_sockets.connect(self._socket))
 
         asyncio.run(live())
 
@@ -116,7 +116,7 @@ class Node:
         return ()
 
 
-async def reply(connection: unix.Connection, request: ClientRequest) -> ClientReply:
+async def reply(connection: unix_sockets.Connection, request: ClientRequest) -> ClientReply:
     connection.send(encode(request))
     payload = await connection.receive()
     assert payload is not None
@@ -129,7 +129,7 @@ def test_nobody_waits_for_another_ones_expression(tmp_path: Path, monkeypatch: p
     monkeypatch.setattr("crmd.serving.query_process.ELAPSED_S_MAX", 900.0)
     node = Node(tmp_path)
 
-    async def scenario(connect: Callable[[], Awaitable[unix.Connection]]) -> None:
+    async def scenario(connect: Callable[[], Awaitable[unix_sockets.Connection]]) -> None:
         reader, other = await connect(), await connect()
         waiting = asyncio.create_task(reply(reader, QueryCib(1, FOR_EVER)))
         answers = 0
@@ -151,7 +151,7 @@ def test_nobody_waits_for_another_ones_expression(tmp_path: Path, monkeypatch: p
 def test_a_change_by_such_an_expression_is_refused_before_anybody_carries_it_out(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
-    async def scenario(connect: Callable[[], Awaitable[unix.Connection]]) -> None:
+    async def scenario(connect: Callable[[], Awaitable[unix_sockets.Connection]]) -> None:
         tool = await connect()
         for request in (
             ApplyCib(1, (Request("delete", xpath="//b"), Request("delete", xpath=FOR_EVER))),

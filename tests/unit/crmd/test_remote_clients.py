@@ -19,13 +19,13 @@ from crmd.remote_access import gate as remote_gate
 from crmd.remote_access import session as remote_session
 from crmd.remote_access import users as remote_users
 from crmd.remote_access.client import RemoteConnection
-from crmd.remote_access.files import CA, OWN_CA, SERVER, USERS
+from crmd.remote_access.credential_files import CA, OWN_CA, SERVER, USERS
 from crmd.remote_access.gate import RemoteListener
-from crmd.remote_access.port import RemotePort
+from crmd.remote_access.proxy_supervisor import RemotePort
 from crmd.remote_access.users import with_certificate, with_password, without_user
 from crmd.wire import decode_reply, encode
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 from manage.certificates import fingerprint, issue, make_ca
 from tests.unit.crmd.test_client_api import Node, node
 

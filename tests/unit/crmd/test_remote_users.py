@@ -2,7 +2,7 @@
 
 import pytest
 
-from cib.access.lists import EXEMPT
+from cib.access.acls import EXEMPT
 from crmd.remote_access import limits as remote_limits
 from crmd.remote_access.limits import (
     CONNECTIONS_MAX,
@@ -22,7 +22,7 @@ from crmd.remote_access.users import (
     with_password,
     without_user,
 )
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 SALT = bytes(range(16))
 PRINT = "ab" * 32

@@ -1,6 +1,6 @@
 """What is tried again and again and brings nothing is slowed down and told; what gets somewhere is not."""
 
-from crmd.dc.repeated_decisions import FREE_IN_VAIN
+from crmd.dc.transition_backoff import FREE_IN_VAIN
 from crmd.messages import UpdateAttribute
 from lab.simulator.stage import Stage
 from lrmd.messages import OcfExit

@@ -3,7 +3,7 @@
 from cib.document import Document
 from cib.replication.history import HistoryPoint, start
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.result_places import history_slot, newest_calls, recordable_results, unknown_resources
+from crmd.recorded.operation_history import history_slot, newest_calls, recordable_results, unknown_resources
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OperationStatus, ResourceState, ResourceTable
 
 DUMMY = AgentName("ocf", "heartbeat", "Dummy")

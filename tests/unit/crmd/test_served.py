@@ -2,7 +2,7 @@
 
 from crmd.messages import UpdateAttribute
 from manage.status.health import ALL_RUN, findings
-from manage.status.served import read_status_with_services
+from manage.status.service_status import read_status_with_services
 from tests.unit.crmd.stack import three
 
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from crmd.serving.fair_turns import FairSemaphore
+from crmd.serving.fair_semaphore import FairSemaphore
 from crmd.serving.quotas import (
     CONNECTIONS_MAX,
     OPEN_OF_ONE_MAX,

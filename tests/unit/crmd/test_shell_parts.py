@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from cib.replication.apart import BackgroundResult, DocumentRead, Examine, Examined, ReadDocument
+from cib.replication.background_work import BackgroundResult, DocumentRead, Examine, Examined, ReadDocument
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.reports import Report
-from crmd.daemon.apart_worker import ValidationThread
-from crmd.daemon.link import ReconnectingClient
-from crmd.daemon.pe_inputs import InputFiles, as_input
+from crmd.daemon.reconnecting_client import ReconnectingClient
+from crmd.daemon.scheduler_input_files import InputFiles, as_input
+from crmd.daemon.validation_thread import ValidationThread
 from crmd.log import NoteLog
-from ipc.note import Note
+from ipc.log.record import Note
 
 
 def test_only_what_matters_is_shown_unless_debug_is_on() -> None:

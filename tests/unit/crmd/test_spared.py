@@ -10,7 +10,7 @@ from crmd.dc.quarantine import lost_idle_nodes
 from crmd.peer_messages import NO_TERM, JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
 from heartbeat.messages import Member
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 LAST = Term(4, 1, "n1")
 """In it n1 was DC and held n3 back."""

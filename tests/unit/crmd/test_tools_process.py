@@ -5,20 +5,20 @@ from pathlib import Path
 
 import pytest
 
-from crmd.daemon import tools_process
-from ipc.note import Note
+from crmd.daemon import cli_server_process
+from ipc.log.record import Note
 
 
 def test_it_is_started_again_and_ends_with_the_controller(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tools_process, "BEGIN_S", 0.0)
-    monkeypatch.setattr(tools_process, "PAUSE_S", 0.01)
+    monkeypatch.setattr(cli_server_process, "BEGIN_S", 0.0)
+    monkeypatch.setattr(cli_server_process, "PAUSE_S", 0.01)
     notes: list[Note] = []
     mark = tmp_path / "pid"
     # The first one ends at once; the second one stays as long as its standard input.
     program = f"test -e {tmp_path}/first && {{ echo $$ >{mark}; exec cat; }}; touch {tmp_path}/first"
 
     async def live() -> int:
-        task = asyncio.create_task(tools_process.ToolsProcess(notes.append, ["sh", "-c", program]).keep())
+        task = asyncio.create_task(cli_server_process.ToolsProcess(notes.append, ["sh", "-c", program]).keep())
         async with asyncio.timeout(120):
             while True:
                 if mark.exists() and (text := mark.read_text()):
@@ -34,5 +34,5 @@ def test_it_is_started_again_and_ends_with_the_controller(tmp_path: Path, monkey
 
 
 def test_nothing_runs_where_no_launcher_is_installed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tools_process, "launchers_installed", lambda: False)
-    asyncio.run(asyncio.wait_for(tools_process.ToolsProcess(lambda _note: None).keep(), 5))
+    monkeypatch.setattr(cli_server_process, "launchers_installed", lambda: False)
+    asyncio.run(asyncio.wait_for(cli_server_process.ToolsProcess(lambda _note: None).keep(), 5))

@@ -3,7 +3,7 @@
 from unittest.mock import Mock
 
 from crmd.dc.remote.routes import Routes
-from crmd.member.connections import Connections
+from crmd.member.remote_connections import Connections
 
 
 def no_connections():

@@ -7,8 +7,8 @@ import os
 from datetime import UTC, datetime
 from pathlib import Path
 
-from crmd.daemon.pe_inputs import as_input
-from ipc.note import Note, render
+from crmd.daemon.scheduler_input_files import as_input
+from ipc.log.record import Note, render
 from tests.unit.crmsh.samples import TWO_NODES
 
 BEGAN = datetime(2026, 3, 1, 10, 0, tzinfo=UTC).timestamp()

@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 import msgspec
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica
@@ -129,7 +129,7 @@ def crm(cluster: Stage, *lines: str, node: str = "n1", user: str = "", unknown=(
     out, err = io.StringIO(), io.StringIO()
     backend = backend_of(cluster, node, user, tell=partial(print, file=err), unknown=unknown)
     session = ShellSession(backend, display="plain", out_stream=out, err_stream=err, path=[LEVEL], **options)
-    with patch("crmsh.caller.opening.live_backend", lambda *_: backend):
+    with patch("crmsh.invocation.cib_selection.live_backend", lambda *_: backend):
         for line in lines:
             run_line(session, line)
         leave_all(session)

@@ -9,24 +9,24 @@ import pytest
 from cib.configuration import nodes
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.values.other_manager_mark import OTHER_MANAGER, from_text
+from cib.values.other_cluster_manager import OTHER_MANAGER, from_text
 from crmsh.levels.confirmations import require_live_cib
 from crmsh.shell.dry_run_backend import DryRunBackend
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Ucast
-from host.adopting import cib_secrets, from_pacemaker, handed_tickets, unit_settings
-from host.adopting.converting import our_authkeys, our_cib, our_ha_cf
-from host.adopting.corosync_conf import read_corosync_conf
-from host.adopting.from_pacemaker import configuration_for_pacemaker
-from host.adopting.objections import Sbd, objections
+from host.adoption import cib_secrets, from_pacemaker, systemd_settings, ticket_transfer
+from host.adoption.config_conversion import our_authkeys, our_cib, our_ha_cf
+from host.adoption.corosync_conf import read_corosync_conf
+from host.adoption.from_pacemaker import configuration_for_pacemaker
+from host.adoption.preflight import Sbd, objections
 from host.joining.messages import File, Interface
 from host.joining.node_files import FROM_PACEMAKER
-from ipc.directories import NodeDirectories
-from ipc.secret_files import read_secret
+from ipc.access.secret_files import read_secret
+from ipc.files.node_directories import NodeDirectories
 from lrmd.systemd import drop_in
 from manage.backend import BackendError
+from manage.common.failure import Failure
 from manage.configuration.verify import verify_cib
-from manage.ground.failure import Failure
 from manage.tickets import change, tickets
 
 CONF = """\
@@ -193,7 +193,7 @@ def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkey
     monkeypatch.setattr(from_pacemaker, "_files", lambda *_: [File("config", "ha.cf", b"node a\n", 0o644)])
     monkeypatch.setattr(from_pacemaker.machine, "release", list)
     monkeypatch.setattr(from_pacemaker.other_manager, "read_cib", theirs)
-    monkeypatch.setattr(unit_settings, "CARRIED", tmp_path / "carried/adopted.conf")
+    monkeypatch.setattr(systemd_settings, "CARRIED", tmp_path / "carried/adopted.conf")
     monkeypatch.setattr(drop_in, "UNITS", tmp_path)
 
     def fail() -> None:
@@ -261,25 +261,27 @@ def test_a_ticket_is_brought_again_only_where_it_has_changed():
 
     def a_node_comes():
         left = old.copy()
-        apply_requests(old, handed_tickets.merge_requests(handed_tickets.status_with_marks(handed_tickets.marks(left))))
-        apply_requests(new, handed_tickets.merge_requests(handed_tickets.changes_to_transfer(left, new)))
+        apply_requests(
+            old, ticket_transfer.merge_requests(ticket_transfer.status_with_marks(ticket_transfer.marks(left)))
+        )
+        apply_requests(new, ticket_transfer.merge_requests(ticket_transfer.changes_to_transfer(left, new)))
 
     for name in ("A", "B", "C"):
         switch(old, name, "true")
     a_node_comes()
-    assert handed_tickets.granted(new) == ["A", "B", "C"]
+    assert ticket_transfer.granted(new) == ["A", "B", "C"]
     switch(old, "A", "false")
     switch(new, "B", "false")
     a_node_comes()
-    assert handed_tickets.granted(new) == ["C"]
-    assert handed_tickets.HANDED not in tickets(new.root)["A"].attributes
+    assert ticket_transfer.granted(new) == ["C"]
+    assert ticket_transfer.HANDED not in tickets(new.root)["A"].attributes
 
 
 @pytest.fixture
 def unit_files(tmp_path, monkeypatch):
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
     monkeypatch.setattr(drop_in, "UNITS", tmp_path)
-    monkeypatch.setattr(unit_settings, "ENVIRONMENTS", (tmp_path / "default",))
+    monkeypatch.setattr(systemd_settings, "ENVIRONMENTS", (tmp_path / "default",))
     return tmp_path
 
 
@@ -299,7 +301,7 @@ def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files
     }.items():
         (unit_files / name).parent.mkdir(exist_ok=True)
         (unit_files / name).write_text(text)
-    found = unit_settings.read_pacemaker_settings(theirs(WEB))
+    found = systemd_settings.read_pacemaker_settings(theirs(WEB))
     assert found.unit == ("RequiresMountsFor=/srv", "After=sap.service", "After=multipathd.service")
     assert found.service == (
         "LimitNOFILE=9",
@@ -312,10 +314,10 @@ def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files
 def test_units_go_back_without_an_order_that_their_manager_does_not_know(unit_files):
     for unit in ("web.service", "old.service"):
         drop_in.provide(unit)
-    unit_settings.release_resource_units(to_pacemaker=theirs(WEB))
+    systemd_settings.release_resource_units(to_pacemaker=theirs(WEB))
     assert drop_in.units() == ["web.service"]
     assert "Before=pacemaker.service" in drop_in.path_of("web.service").read_text()
-    unit_settings.release_resource_units()
+    systemd_settings.release_resource_units()
     assert drop_in.units() == []
 
 

@@ -18,26 +18,26 @@ from crmsh.levels import cluster_backup
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from heartbeat.config.engine import record_engine, recorded_engine
-from heartbeat.crypto.datagram_seal import DatagramSealer
+from heartbeat.config.cluster_stack import record_engine, recorded_engine
+from heartbeat.crypto.datagram_auth import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from host.backups import archive, restoring, survivors, taking
+from host.backups import archive, creation, restoring, surviving_nodes
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
-from host.backups.fitting import plan_restore
+from host.backups.restore_plan import plan_restore
 from host.corosync.node_list import new_conf, with_node
-from host.joining import joining_node, service
+from host.install import compatibility_units
+from host.joining import member_client, node_service
 from host.joining.messages import Interface, Machine
 from host.joining.node_files import JoinFiles
-from host.placing import stand_ins
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.backend import BackendError, FileBackend
+from manage.common.failure import Failure
 from manage.configuration.plan import plan_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.importing import placing
-from manage.importing.formats import propose
-from manage.importing.proposal import Source
+from manage.importers import apply
+from manage.importers.formats import propose
+from manage.importers.proposal import Source
 
 HERE = os.uname().nodename
 KEYS = b"auth 1\n1 sha256 a-secret-of-this-test\n"
@@ -108,18 +108,18 @@ def old(tmp_path: Path) -> Path:
 def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Nothing is started or stopped on this machine; the list says what would have been."""
     done: list[str] = []
-    monkeypatch.setattr(service, "start", lambda: done.append("start"))
-    monkeypatch.setattr(service, "stop", lambda: done.append("stop"))
-    monkeypatch.setattr(service, "run_program", lambda command: done.append(" ".join(command)))
-    monkeypatch.setattr(joining_node, "release_unit", lambda: None)
+    monkeypatch.setattr(node_service, "start", lambda: done.append("start"))
+    monkeypatch.setattr(node_service, "stop", lambda: done.append("stop"))
+    monkeypatch.setattr(node_service, "run_program", lambda command: done.append(" ".join(command)))
+    monkeypatch.setattr(member_client, "release_unit", lambda: None)
     monkeypatch.setattr(restoring.processes, "stop", lambda: done.append("stop corosync"))
     monkeypatch.setattr(restoring.processes, "follow_device", lambda: None)
     return done
 
 
 def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_path: Path, no_systemd) -> None:
-    stand_ins.place(old)
-    saved = from_bytes(to_bytes(taking.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
+    compatibility_units.place(old)
+    saved = from_bytes(to_bytes(creation.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert saved.origin.tickets == ("site",)
     new = tmp_path / "new"
     node = plan_restore(replace(saved, origin=SMALL.origin), machine(), {}, "file")
@@ -136,7 +136,7 @@ def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_p
 
 def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: Path, no_systemd, monkeypatch) -> None:
     node = plan_restore(
-        replace(taking.create_backup(Document.from_bytes(CIB), directories(old), old), origin=SMALL.origin),
+        replace(creation.create_backup(Document.from_bytes(CIB), directories(old), old), origin=SMALL.origin),
         machine(),
         {},
         "",
@@ -150,7 +150,7 @@ def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: 
         assert (old / "etc/ha.d/authkeys").read_bytes() == KEYS
         raise Failure(1, "it does not start")
 
-    monkeypatch.setattr(service, "start", fail)
+    monkeypatch.setattr(node_service, "start", fail)
     with pytest.raises(Failure, match="it does not start"):
         restoring.restore(node.files, SMALL.origin, directories(old), print, old)
     assert (files_of(old), sorted(old.rglob("*"))) == before
@@ -278,8 +278,8 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
     """Enter a line on the old node; returns whether it succeeded, and what it said."""
     for name, value in directories(old).environment().items():
         monkeypatch.setenv(name, value)
-    take = taking.create_backup
-    monkeypatch.setattr(taking, "create_backup", lambda document, places: take(document, places, old))
+    take = creation.create_backup
+    monkeypatch.setattr(creation, "create_backup", lambda document, places: take(document, places, old))
     monkeypatch.setattr(cluster_backup, "other_software", lambda **_: ())
 
     def entered(line: str) -> tuple[bool, str]:
@@ -305,7 +305,7 @@ def test_a_stopped_node_is_saved_for_its_owner_alone_and_over_nothing_but_a_back
         done, said = crm(f"cluster backup {force} {file}")
         assert (done, file.stat().st_mode & 0o777) == (True, 0o600)
         assert "another one may have a newer configuration" in said
-    assert b'id="pager"' in taking.read(file).cib
+    assert b'id="pager"' in creation.read(file).cib
     assert files_of(old) == before
 
 
@@ -325,13 +325,13 @@ def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_p
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     saved = with_ha_cf(f"keepalive 20ms\nudpport {port}\nucast lo 127.0.0.1\nnode {HERE} n2\n")
-    taking.write(saved, tmp_path / "file")
+    creation.write(saved, tmp_path / "file")
     loopback = machine(interface=Interface("lo", "127.0.0.1", 8, 1500))
     monkeypatch.setattr(cluster_backup, "this_machine", lambda: loopback)
     namesake = Member(HERE, 1)
     beat = msgspec.msgpack.encode(Heartbeat(namesake, 1, "active", None, 0, 0, 0, (), True, "up"))
     datagram = DatagramSealer(plan_restore(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)
-    open_links = survivors.open_links
+    open_links = surviving_nodes.open_links
 
     def with_a_heartbeat(*arguments):
         links = open_links(*arguments)
@@ -340,8 +340,8 @@ def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_p
             sender.sendto(datagram, ("127.0.0.1", port))
         return links
 
-    monkeypatch.setattr(survivors, "open_links", with_a_heartbeat)
-    monkeypatch.setattr(survivors, "_BEATS", 50)
+    monkeypatch.setattr(surviving_nodes, "open_links", with_a_heartbeat)
+    monkeypatch.setattr(surviving_nodes, "_BEATS", 50)
     before = files_of(old)
     done, said = crm(f"cluster restore {force} {tmp_path}/file")
     assert (done, f"another machine called {HERE} runs" in said, files_of(old)) == (False, True, before)
@@ -385,8 +385,8 @@ def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, 
     for name, data in (of_ring | {"etc/corosync/corosync.conf": conf.encode(), "etc/corosync/qnetd/db": b"-"}).items():
         (old / name).parent.mkdir(parents=True, exist_ok=True)
         (old / name).write_bytes(data)
-    stand_ins.place(old, keeps_corosync=True)
-    saved = from_bytes(to_bytes(taking.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
+    compatibility_units.place(old, keeps_corosync=True)
+    saved = from_bytes(to_bytes(creation.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert "corosync" in saved.origin.packaged.values()
     there = machine(interface=replace(ETH0, address="10.0.0.2"))
     assert "had the address 10.0.0.1" in plan_restore(saved, there, {}, "file").findings[0].text
@@ -418,12 +418,12 @@ def test_what_came_over_from_keepalived_comes_back_with_its_scripts(old: Path) -
         virtual_server 192.0.2.10 80 { real_server 10.0.0.1 80 { MISC_CHECK { misc_path /opt/asks } } }"""
     copy = WorkingCopy.from_bytes(CIB)
     proposal = propose([Source("k", text.encode())], copy)
-    placing.apply_proposal(copy, proposal)
+    apply.apply_proposal(copy, proposal)
     needed = {file.path[1:]: file.text for file in proposal.files}
     needed |= dict.fromkeys(("opt/alive.sh", "opt/asks", "usr/local/bin/tell"), "#!")
     for name, data in (needed | dict.fromkeys(("etc/keepalived/keepalived.conf", "var/log/alive"), "-")).items():
         (old / name).parent.mkdir(parents=True, exist_ok=True)
         (old / name).write_text(data)
-    saved = replace(taking.create_backup(copy.document, directories(old), old), origin=SMALL.origin)
+    saved = replace(creation.create_backup(copy.document, directories(old), old), origin=SMALL.origin)
     back = {file.name for file in plan_restore(saved, machine(), {}, "file").files if file.place == "machine"}
     assert back - ON_THE_MACHINE.keys() == needed.keys() >= {"etc/sudoers.d/notify-web_1"}

@@ -8,7 +8,7 @@ import pytest
 
 from crmsh.tools import cl_status
 from heartbeat.messages import NO_QUORUM, LinkStatus, Member, Status, View
-from ipc.directories import CONFIG_VARIABLE, RUN_VARIABLE
+from ipc.files.node_directories import CONFIG_VARIABLE, RUN_VARIABLE
 
 HA_CF = "keepalive 1\ndeadtime 5 # seconds\nbcast eth0\nping 192.0.2.1\nnode n1 n2 n3\n"
 STATUS = Status(

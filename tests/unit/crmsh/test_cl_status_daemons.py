@@ -5,7 +5,7 @@ import pytest
 from crmsh.tools import cl_status
 from heartbeat.messages import NO_QUORUM, Status
 from heartbeat.supervision.supervisor import ChildState
-from ipc.directories import CONFIG_VARIABLE
+from ipc.files.node_directories import CONFIG_VARIABLE
 
 
 @pytest.mark.parametrize("state", ChildState)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.remote_access.files import USERS, users_of
+from crmd.remote_access.credential_files import USERS, users_of
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

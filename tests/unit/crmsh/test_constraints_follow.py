@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from console.drafts.texts import replace_from_text
+from console.drafts.text_editing import replace_from_text
 from crmsh.tools import crm_resource, crm_verify
-from host.health.examining import examine
+from host.health.runner import examine
 from manage.backend import FileBackend
 from manage.configuration.plan import plan_of
 from manage.configuration.working_copy import WorkingCopy

@@ -10,7 +10,7 @@ import pytest
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from heartbeat.corosync import ring_files
+from heartbeat.corosync import config_files
 from host.corosync.node_list import new_conf
 from manage.backend import LiveBackend
 from manage.report.masking import Masking
@@ -61,7 +61,7 @@ def test_what_is_refused_changes_nothing(file, line, told):
     assert file.read_text() == CONF
 
 
-@pytest.mark.skipif(not ring_files.PROGRAM.exists(), reason="needs Corosync")
+@pytest.mark.skipif(not config_files.PROGRAM.exists(), reason="needs Corosync")
 def test_a_file_that_corosync_would_not_start_with_takes_force(file):
     assert "Corosync would not take the file" in crm("set totem.token soon")
     said = crm("edit", preferences={"editor": "sed -i s/none/rot13/"})

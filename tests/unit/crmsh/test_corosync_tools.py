@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_cpgtool, corosync_quorumtool, corosync_terms
+from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_cpgtool, corosync_emulation, corosync_quorumtool
 from heartbeat.messages import NO_QUORUM, LinkStatus, Member, Quorum, Status, View
 
 STATUS = Status(
@@ -29,8 +29,8 @@ INTERFACES = [SimpleNamespace(device="eth0", address="10.0.0.1"), SimpleNamespac
 
 
 def told(monkeypatch: pytest.MonkeyPatch, status: Status | None) -> None:
-    monkeypatch.setattr(corosync_terms, "ask_heartbeat", lambda _refused: status)
-    monkeypatch.setattr(corosync_terms, "_configured", lambda: ({"n2": "10", "n1": "2", "n3": "3"}, "shop"))
+    monkeypatch.setattr(corosync_emulation, "ask_heartbeat", lambda _refused: status)
+    monkeypatch.setattr(corosync_emulation, "_configured", lambda: ({"n2": "10", "n1": "2", "n3": "3"}, "shop"))
     monkeypatch.setattr("host.health.links.interfaces", lambda: INTERFACES)
 
 
@@ -133,9 +133,9 @@ def test_nodes_are_waited_for_where_the_votes_would_do(votes, expected, waits, m
 def test_changes_are_followed(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     alone = replace(STATUS, view=View(8, "n1", (Member("n1", 1),)))
     told(monkeypatch, STATUS)
-    monkeypatch.setattr(corosync_terms, "POLL_S", 0)
+    monkeypatch.setattr(corosync_emulation, "POLL_S", 0)
     answers = iter((STATUS, STATUS, alone, None) * 2)
-    monkeypatch.setattr(corosync_terms, "ask_heartbeat", lambda _refused: next(answers))
+    monkeypatch.setattr(corosync_emulation, "ask_heartbeat", lambda _refused: next(answers))
     assert corosync_cmapctl.main(["-T", "runtime.members."]) == 1
     assert capsys.readouterr().out == "modify> runtime.members.10.status (str) = left\n"
     assert corosync_quorumtool.main(["-m"]) == 1

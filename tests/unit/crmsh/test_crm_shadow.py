@@ -10,8 +10,8 @@ import pytest
 from cib.document import Document
 from cib.patches.diff import compare
 from cib.patches.patch import Patch
-from crmsh.caller import shadow_copies
-from crmsh.caller.shadow_copies import shadow_directory
+from crmsh.invocation import shadow_copies
+from crmsh.invocation.shadow_copies import shadow_directory
 from crmsh.tools import cibadmin, crm_shadow
 from manage.patch_text import patch_lines
 from tests.unit.crmsh.samples import TWO_NODES

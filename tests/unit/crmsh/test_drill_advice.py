@@ -5,7 +5,7 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from crmsh.levels import cluster_real_drill
+from crmsh.levels import cluster_drill_live
 from tests.simulation.test_drill import document_of, dummy, prefers, staged, values
 from tests.unit.crmsh.shell import run
 from tests.unit.manage.test_drill_verdict import plan
@@ -49,9 +49,9 @@ def test_an_accepted_loss_is_shown_but_does_not_fail_the_command(cib):
 def test_a_drill_without_evidence_needs_the_printed_force_option(cib, monkeypatch):
     doubtful, begun = replace(plan(), readiness=replace(plan().readiness, unverified=("no evidence",))), []
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(cib.parent))
-    monkeypatch.setattr(cluster_real_drill, "require_live_cib", lambda _: None)
-    monkeypatch.setattr(cluster_real_drill.conduct, "prepare", lambda *_: doubtful)
-    monkeypatch.setattr(cluster_real_drill, "_run_drill", lambda _, agreed, **__: begun.append(agreed))
+    monkeypatch.setattr(cluster_drill_live, "require_live_cib", lambda _: None)
+    monkeypatch.setattr(cluster_drill_live.conduct, "prepare", lambda *_: doubtful)
+    monkeypatch.setattr(cluster_drill_live, "_run_drill", lambda _, agreed, **__: begun.append(agreed))
     refusal = run(cib, "cluster drill --move n1 -y").err
     assert ("loses data" in refusal, begun) == (True, [])
     run(cib, re.findall(r"run 'crm (.*)'", refusal)[0])

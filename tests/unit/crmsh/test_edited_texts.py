@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from crmsh.shell import crm
-from crmsh.shell.programs import edit_file
-from crmsh.shell.tidy_end import exit_on_signal
+from crmsh.shell.external_programs import edit_file
+from crmsh.shell.signal_exit import exit_on_signal
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -137,7 +137,7 @@ def test_an_end_that_comes_while_the_editor_is_started_ends_it_too(home: Path, m
             started.append(self)
             os.kill(os.getpid(), signal.SIGTERM)  # before anybody has the object
 
-    monkeypatch.setattr("crmsh.shell.programs.subprocess.Popen", Interrupted)
+    monkeypatch.setattr("crmsh.shell.external_programs.subprocess.Popen", Interrupted)
     with pytest.raises(SystemExit) as ended, exit_on_signal():
         edit_file("60", "sleep")
     signal.alarm(0)

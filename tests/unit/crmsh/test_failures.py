@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from manage.ground.durations import human_duration
+from manage.common.durations import human_duration
 from manage.status.failures import failure_lines
 from manage.status.reader import read_status
 from tests.unit.crmsh.samples import TWO_NODES

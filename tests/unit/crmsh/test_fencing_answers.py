@@ -4,10 +4,10 @@ import pytest
 
 from crmd.client import ClientError
 from crmd.messages import Failed, Fence, QueryDevices
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
 from crmsh.tools import stonith_admin
 from heartbeat.file_changes import FilesTaken, NodeNow, WatchdogNow
-from manage.actions.asking_devices import last_test
+from manage.actions.fence_device_checks import last_test
 from manage.configuration.fencing_check import fencing_device_sets
 from tests.unit.crmsh.staged import backend_of, cluster_with, crm
 

@@ -12,7 +12,7 @@ from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from manage.actions.fencing_choice import suggest_agents
+from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents import agent_process, metadata
 from manage.backend import FileBackend
 from manage.configuration.verify import verify_cib

@@ -10,7 +10,7 @@ import pytest
 from lxml import etree
 
 from crmd.client_errors import ClientError
-from crmsh.caller.frame import COMMON, Tool, ToolCall, run
+from crmsh.invocation.tool_runner import COMMON, Tool, ToolCall, run
 from crmsh.tools import (
     attrd_updater,
     cibadmin,
@@ -27,8 +27,8 @@ from crmsh.tools import (
     iso8601,
     stonith_admin,
 )
-from manage.ground.failure import Failure
-from manage.ground.options import NONE, REQUIRED, VERSION_LINE, Option, UsageError
+from manage.common.failure import Failure
+from manage.common.option_parser import NONE, REQUIRED, VERSION_LINE, Option, UsageError
 from tests.unit.crmsh.samples import TWO_NODES
 
 Captured = pytest.CaptureFixture[str]
@@ -150,7 +150,8 @@ def test_the_answer_can_go_to_a_file(tmp_path: Path, capsys: Captured) -> None:
 @pytest.mark.parametrize("lines", [1, 10_000], ids=["told at the end", "told while it writes"])
 def test_an_answer_that_does_not_fit_on_the_disk_is_told_in_a_sentence(lines: int) -> None:
     program = (
-        "from tests.unit.crmsh.test_frame import TOOL, hello; from crmsh.caller.frame import run; import sys; "
+        "from tests.unit.crmsh.test_frame import TOOL, hello; from "
+        "crmsh.invocation.tool_runner import run; import sys; "
         f"sys.exit(run(TOOL, [], lambda call: [hello(call) for _ in range({lines})][0]))"
     )
     with open("/dev/full", "wb") as full:

@@ -10,7 +10,7 @@ from lxml import etree
 
 from cib.document import Document
 from crmsh.tools import crm_mon
-from host.placing import grammars
+from host.install import cib_schemas
 from manage.backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -20,7 +20,7 @@ VERSIONS = ("1.0", "2.10", "3.9", "3.10", "4.0")
 @pytest.fixture(scope="module")
 def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
     made = tmp_path_factory.mktemp("grammars")
-    grammars.write(made)
+    cib_schemas.write(made)
     return made
 
 
@@ -40,7 +40,7 @@ def test_a_grammar_of_the_cib_is_one_file(directory: Path, version: str) -> None
 
 
 def test_what_crm_mon_answers_conforms(directory: Path, tmp_path: Path) -> None:
-    grammar = etree.RelaxNG(file=directory / grammars.RESULT)
+    grammar = etree.RelaxNG(file=directory / cib_schemas.RESULT)
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES)
     for options in ((), ("-n",), ("-r", "-t", "-A", "-c", "-L", "-m", "-R"), ("--exclude=all",)):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from host.health.examining import examine
+from host.health.runner import examine
 from manage.backend import FileBackend
 from manage.configuration.plan import destinations_of
 from manage.status.finding import Finding

@@ -15,7 +15,7 @@ from crmsh.levels.root import LEVEL
 from crmsh.shell.manual import levels_below
 from manage.language.keywords import OBJECT_WORDS, is_object_word
 from manage.language.parse import parse_line
-from manage.language.words import split_words
+from manage.language.word_splitting import split_words
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
 

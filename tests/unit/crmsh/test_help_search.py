@@ -14,7 +14,7 @@ from crmsh.levels.help import help_for, named_page, search_entries, show_help
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from manage.backend import FileBackend
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 
 UPGRADE = """\
 # Upgrading

@@ -9,11 +9,11 @@ import pytest
 
 from cib.values.scalars import ValueFormatError
 from crmsh.levels.history import LEVEL
-from ipc.directories import CONFIG_VARIABLE, LOG_VARIABLE, STATE_VARIABLE
-from ipc.note import Note
+from ipc.files.node_directories import CONFIG_VARIABLE, LOG_VARIABLE, STATE_VARIABLE
+from ipc.log.record import Note
 from manage.history.log_files import lines_between
-from manage.history.times import parse_time, show_time
-from pengine.local_zone import local_zone
+from manage.history.time_formats import parse_time, show_time
+from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -2,11 +2,11 @@
 
 import pytest
 
-from crmsh.caller import in_bundle
+from crmsh.invocation import bundle_restrictions
 from crmsh.tools import attrd_updater, cibadmin, crm_attribute, crm_mon, crm_node, crm_resource
 from ipc.bundle_mounts import ASKER_VARIABLE
-from lrmd.containers.directory import TOOLS
-from manage.ground.options import parse
+from lrmd.containers.mounted_directory import TOOLS
+from manage.common.option_parser import parse
 
 MAINS = {
     "attrd_updater": attrd_updater.main, "cibadmin": cibadmin.main, "crm_attribute": crm_attribute.main,
@@ -26,7 +26,7 @@ def _inside(monkeypatch, tmp_path):
 def test_every_option_that_is_permitted_exists(tool, capsys):
     assert MAINS[tool](["--help"]) == 0
     told = capsys.readouterr().out
-    assert [name for name in in_bundle.PERMITTED[tool].split() if name not in told] == []
+    assert [name for name in bundle_restrictions.PERMITTED[tool].split() if name not in told] == []
 
 
 @pytest.mark.parametrize(
@@ -59,5 +59,5 @@ def test_files_and_agents_of_the_host_are_out_of_reach(line, capsys, tmp_path):
 def test_the_node_is_the_bundles_unless_another_is_meant(words, target, node, monkeypatch):
     monkeypatch.setenv("OCF_RESKEY_CRM_meta_container_attribute_target", target)
     given = parse(crm_attribute.OPTIONS, words.split())
-    in_bundle.confine("crm_attribute", crm_attribute.OPTIONS, given, "b-0")
+    bundle_restrictions.confine("crm_attribute", crm_attribute.OPTIONS, given, "b-0")
     assert given.get("node") == node

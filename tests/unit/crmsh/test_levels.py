@@ -15,7 +15,7 @@ from crmd.client import Client
 from crmd.messages import Divergence
 from crmsh.levels.framework import level_below
 from crmsh.levels.root import LEVEL
-from ipc.directories import STATE_VARIABLE
+from ipc.files.node_directories import STATE_VARIABLE
 from manage.backend import FileBackend, LiveBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

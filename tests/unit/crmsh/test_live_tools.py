@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from hypothesis import strategies as st
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests, read

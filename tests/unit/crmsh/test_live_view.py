@@ -9,7 +9,7 @@ import termios
 
 import pytest
 
-from crmsh.tools.live_view import draw, fitting
+from crmsh.tools.crm_mon_live import draw, fitting
 from ipc.module_command import module_command
 
 
@@ -42,7 +42,7 @@ def test_a_terminal_that_does_not_know_its_size_shows_a_usual_one(rows: int, col
 def test_a_terminal_that_got_another_size_is_drawn_anew() -> None:
     """In a process of its own: where other threads take signals, too, it may go to them and be lost."""
     program = (
-        "import os, signal, threading\nfrom crmsh.tools.live_view import _on_resize\ntold = threading.Event()\n"
+        "import os, signal, threading\nfrom crmsh.tools.crm_mon_live import _on_resize\ntold = threading.Event()\n"
         "with _on_resize(told.set):\n    os.kill(os.getpid(), signal.SIGWINCH)\n    told.wait()\nos._exit(7)\n"
     )
     command, environment = module_command("crmsh")

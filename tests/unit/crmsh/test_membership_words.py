@@ -6,7 +6,7 @@ import pytest
 
 from cib.requests import Request
 from cib.tree.xml import parse_xml
-from crmsh.tools.membership_words import convert_timestamps, needs_conversion, search
+from crmsh.tools.legacy_node_state import convert_timestamps, needs_conversion, search
 
 CIB = b"""<cib><configuration/><status>
 <node_state id="1" uname="alpha" in_ccm="1700000000" crmd="1700000001" join="member"/>

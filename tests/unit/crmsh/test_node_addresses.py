@@ -9,11 +9,11 @@ from crmsh.levels.configure_commit import commit
 from crmsh.levels.configure_import import import_files
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.messages import LinkStatus
-from manage.actions.other_nodes import ClusterTransportUnavailable
+from manage.actions.node_commands import ClusterTransportUnavailable
 from manage.backend import FileBackend
 from manage.configuration import node_addresses
-from manage.importing.placing import apply_proposal
-from manage.importing.proposal import Proposal
+from manage.importers.apply import apply_proposal
+from manage.importers.proposal import Proposal
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
 <cluster_property_set id="cib-bootstrap-options"><nvpair id="f" name="stonith-enabled" value="false"/>

@@ -9,9 +9,9 @@ from lxml import etree
 
 from crmsh.tools.crm_resource import main as crm_resource
 from crmsh.tools.crm_simulate import main as crm_simulate
+from manage.common.xml_result import XmlTag
 from manage.configuration.plan import explanation_of, plan_of
 from manage.configuration.verify import verify_cib
-from manage.ground.envelope import XmlTag
 from manage.status.health import findings
 from manage.status.options import ShowOptions
 from manage.status.reader import read_status

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.caller.frame import Tool
-from crmsh.caller.frame import run as run_tool
+from crmsh.invocation.tool_runner import Tool
+from crmsh.invocation.tool_runner import run as run_tool
 from crmsh.levels.dry_run import _ON_MACHINES, _WRITING
 from crmsh.levels.framework import level_below
 from crmsh.levels.root import LEVEL

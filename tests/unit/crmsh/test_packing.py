@@ -11,7 +11,7 @@ import pytest
 
 from crmsh.shell.crm import main
 from crmsh.tools import crm_verify
-from manage.ground.packing import packed, read_at_most
+from manage.common.compression import packed, read_at_most
 from tests.unit.crmsh.samples import TWO_NODES
 
 ENDS = (".bz2", ".gz", ".xz", "")

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from crmd.remote_access.files import CA, SERVER, USERS, client_context, server_context, users_of
+from crmd.remote_access.credential_files import CA, SERVER, USERS, client_context, server_context, users_of
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.remote import password
+from crmsh.levels.remote_administration import password
 from manage.backend import FileBackend
 from manage.certificates import fingerprint, issue, make_ca
 from tests.unit.crmsh.machines import other_machines

@@ -15,15 +15,15 @@ import pytest
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_digest
 from crmsh.shell.report_arguments import read_request
-from ipc.note import Note
-from manage.ground.failure import Failure
-from manage.history.decision import SchedulerReplay
-from manage.history.kept_inputs import saved_input
+from ipc.log.record import Note
+from manage.common.failure import Failure
 from manage.history.log_entry import LogEntry
+from manage.history.scheduler_inputs import saved_input
+from manage.history.scheduler_replay import SchedulerReplay
 from manage.history.source import unpack
-from manage.report.findings import LogAnalysis
+from manage.report.log_analysis import LogAnalysis
 from manage.report.masking import Masking
-from pengine.local_zone import local_zone
+from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -1,6 +1,6 @@
 """A log in an unsupported encoding does not abort `crm report`."""
 
-from ipc.directories import CONFIG_VARIABLE, LOG_VARIABLE, RUN_VARIABLE, STATE_VARIABLE
+from ipc.files.node_directories import CONFIG_VARIABLE, LOG_VARIABLE, RUN_VARIABLE, STATE_VARIABLE
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
 

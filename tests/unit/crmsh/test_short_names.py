@@ -7,7 +7,7 @@ import pytest
 from crmsh.tools import crm_resource
 from lrmd.classes.ocf import OWN_PROVIDER
 from manage.agents import agent_process
-from manage.language.agents import agent_text, find_agent
+from manage.language.agent_names import agent_text, find_agent
 from ocf import PROVIDERS
 
 

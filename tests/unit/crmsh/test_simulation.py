@@ -12,12 +12,12 @@ import pytest
 
 from cib.document import Document
 from crmsh.tools import crm_simulate
-from manage.ground.options import UsageError
-from manage.simulation.modifications import parse_operation
+from manage.common.option_parser import UsageError
+from manage.simulation.injected_events import parse_operation
 from pengine.graph import Graph
-from pengine.run.working import Cluster
-from pengine.simulation.carry_out import FAKE_UUID
+from pengine.simulation.graph_execution import FAKE_UUID
 from pengine.transition.graph_builder import build_graph
+from pengine.working_set.cluster_model import Cluster
 from tests.unit.crmsh.simulated import CLUSTER, Captured, Lab, new_lab
 
 

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from crmsh.tools import stonith_admin
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.status.model import FencingView
 from stonith.messages import FencingState
 

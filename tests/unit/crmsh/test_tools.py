@@ -24,8 +24,8 @@ from crmsh.tools import (
     crm_verify,
     crmadmin,
 )
-from crmsh.tools.live_elements import literal
-from manage.ground.options import NONE, REQUIRED, Option, UsageError, parse
+from crmsh.tools.xpath_queries import literal
+from manage.common.option_parser import NONE, REQUIRED, Option, UsageError, parse
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 
 
@@ -346,7 +346,7 @@ def test_a_tool_asks_the_node_that_the_environment_names(
 
 def test_a_command_that_ends_at_once_has_written_everything_and_tells_what_it_could_not() -> None:
     code = (
-        f"import sys; sys.path.insert(0, {str(ROOT)!r}); from crmsh.caller.frame import exit_quickly;"
+        f"import sys; sys.path.insert(0, {str(ROOT)!r}); from crmsh.invocation.tool_runner import exit_quickly;"
         "sys.stdout.write('x' * 1_000); sys.stderr.write('told'); exit_quickly(7)"
     )
     done = subprocess.run([sys.executable, "-I", "-c", code], capture_output=True, check=False, timeout=120)

@@ -16,7 +16,7 @@ from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.crm import main
-from ipc.directories import STATE_VARIABLE
+from ipc.files.node_directories import STATE_VARIABLE
 from manage.backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -117,7 +117,8 @@ def test_an_earlier_version_becomes_the_working_copy(
 def test_waiting_can_be_asked_for_behind_a_single_command(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     waited: list[bool] = []
     monkeypatch.setattr(
-        "crmsh.levels.waiting.reporting_outcome", lambda session, acts: nullcontext(waited.append(session.wait))
+        "crmsh.levels.command_progress.reporting_outcome",
+        lambda session, acts: nullcontext(waited.append(session.wait)),
     )
     assert not run(cib, "resource stop db -w", "resource start db --wait -y", "resource stop db").failed
     assert waited == [True, True, False]

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from crmsh import warm
-from crmsh.warm.call import CallerInput
+from crmsh.warm.worker import CallerInput
 
 ROOT = Path(warm.__file__).parent.parent.parent
 WAIT_S = 120.0

@@ -11,24 +11,24 @@ from pathlib import Path
 import pytest
 
 from cib.tree.xml import to_line
-from crmd.classic.haresources import parse_haresources
-from crmd.classic.to_cib import LegacySettings, plan_import
-from crmd.recorded.fencing_link import devices_of
+from crmd.classic_import.haresources import parse_haresources
+from crmd.classic_import.to_cib import LegacySettings, plan_import
+from crmd.recorded.fencer_adapter import devices_of
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.levels.wizards import run as run_wizard
 from crmsh.shell.completion import complete_line
-from ipc import distribution
+from ipc.system import linux_distribution
 from manage.backend import FileBackend
 from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
-from manage.wizards import finding
+from manage.wizards import autodetect
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import WizardError, fill
 from manage.wizards.definition import all_parameters, load, names
-from manage.wizards.describing import page_text, preparations
-from manage.wizards.filling import WizardError, fill
-from manage.wizards.placing import apply_wizard
-from manage.wizards.values import KINDS, is_valid
+from manage.wizards.descriptions import page_text, preparations
+from manage.wizards.parameter_types import KINDS, is_valid
 from stonith.topology import levels_for
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -227,15 +227,15 @@ def be_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[
     """Makes this a machine of a distribution, by its ID."""
 
     def forget() -> None:
-        distribution.this_family.cache_clear()
+        linux_distribution.this_family.cache_clear()
         load.cache_clear()
 
     def become(name: str) -> None:
         (tmp_path / "os-release").write_text(f"ID={name}\n")
         forget()
 
-    monkeypatch.setattr(distribution, "_FILES", (tmp_path / "os-release",))
-    monkeypatch.setattr(finding, "ROOT", tmp_path)
+    monkeypatch.setattr(linux_distribution, "_FILES", (tmp_path / "os-release",))
+    monkeypatch.setattr(autodetect, "ROOT", tmp_path)
     yield become
     forget()
 
@@ -327,13 +327,13 @@ def test_what_the_database_needs_is_found_on_the_machine(
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    monkeypatch.setattr(finding, "ROOT", tmp_path)
-    assert finding.with_detected_values("postgresql", given) == given | found
+    monkeypatch.setattr(autodetect, "ROOT", tmp_path)
+    assert autodetect.with_detected_values("postgresql", given) == given | found
 
 
 def test_the_interface_of_a_clouds_address_is_that_of_the_default_route(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(finding, "ROOT", tmp_path)
-    assert finding.with_detected_values("aws-ip", {}) == {}
+    monkeypatch.setattr(autodetect, "ROOT", tmp_path)
+    assert autodetect.with_detected_values("aws-ip", {}) == {}
     (tmp_path / "proc/net").mkdir(parents=True)
     (tmp_path / "proc/net/route").write_text(
         "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n"
@@ -341,8 +341,8 @@ def test_the_interface_of_a_clouds_address_is_that_of_the_default_route(tmp_path
         "ens5\t00000000\t0100000A\t0003\t0\t0\t200\t00000000\t0\t0\t0\n"
         "br0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n"
     )
-    assert finding.with_detected_values("gcp-ip", {}) == {"interface": "ens5"}
-    assert finding.with_detected_values("aws-ip", {"interface": "ens6"}) == {"interface": "ens6"}
+    assert autodetect.with_detected_values("gcp-ip", {}) == {"interface": "ens5"}
+    assert autodetect.with_detected_values("aws-ip", {"interface": "ens6"}) == {"interface": "ens6"}
 
 
 @pytest.mark.parametrize("name", ["aws-fencing", "gcp-fencing", "azure-fencing"])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from crmsh.caller.wrapping import fitted, wrapped
+from crmsh.invocation.line_wrapping import fitted, wrapped
 
 
 def test_lines_end_between_words_and_a_quoted_command_can_be_copied() -> None:

@@ -6,7 +6,7 @@ import sys
 import time
 from pathlib import Path
 
-from crmsh.caller.frame import need_own_process
+from crmsh.invocation.tool_runner import need_own_process
 
 _calls = 0
 

@@ -47,11 +47,11 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from heartbeat.tiebreak.evidence import Tiebreakers
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.supervision import ExecutorState, StopEverything
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 Message = TypeVar("Message")
 

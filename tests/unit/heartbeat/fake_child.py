@@ -11,9 +11,9 @@ import msgspec
 
 from heartbeat.client import HeartbeatClient
 from heartbeat.messages import Delivered, StopReady, StopRequested, Transmit, ViewInstalled
-from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.supervision import Attach, ExecutorState, StopEverything, SupervisorToChild
+from ipc.transport import unix_sockets
 
 LARGE = 3_000_000
 TICK_VARIABLE = "PACEKEEPER_TEST_TICK_MS"
@@ -26,7 +26,7 @@ BUSY = "busy"
 
 async def be_executor(directories: NodeDirectories) -> None:
     """An lrmd without any resource."""
-    connection = await unix.connect(directories.heartbeat_socket)
+    connection = await unix_sockets.connect(directories.heartbeat_socket)
     connection.send(msgspec.msgpack.encode(Attach("lrmd", os.getpid())))
     connection.send(msgspec.msgpack.encode(ExecutorState(empty=True, settled=True)))
     while (frame := await connection.receive()) is not None:

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 from heartbeat.events import AddressAnswered, ArbiterSaid, AskArbiter, ControllerSaid, Effect
 from heartbeat.messages import Member, StillHere
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
-from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.tiebreak.messages import Ask
-from ipc.units import Milliseconds
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
+from ipc.time_units import Milliseconds
 from tests.unit.heartbeat.cluster import Cluster, Host
 
 NODES = ("n1", "n2")

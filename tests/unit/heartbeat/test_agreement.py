@@ -4,8 +4,8 @@ from heartbeat.events import DurableState, Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Packet, Propose, Refuse, ViewId, Withdraw
 from heartbeat.views.agreement import Agreed, Agreement, RoundFailed
-from heartbeat.views.durable_promises import RESERVE, DurableStateTracker
-from ipc.units import Milliseconds
+from heartbeat.views.durable_state import RESERVE, DurableStateTracker
+from ipc.time_units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")
 NOW = Milliseconds(1000)

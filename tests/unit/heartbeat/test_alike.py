@@ -7,14 +7,14 @@ import msgspec
 import pytest
 
 from crmd.messages import NodeFiles
-from heartbeat.checks import check_all
-from heartbeat.config.alike import cluster_wide_values, differences, settings_of
-from heartbeat.config.comparison import compare_config
+from heartbeat.config.cluster_wide_settings import cluster_wide_values, differences, settings_of
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import with_node, without_node
+from heartbeat.config.reload_diff import compare_config
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
-from host.health.members_alike import compare, unused_addresses
-from ipc.directories import NodeDirectories
+from heartbeat.preflight_checks import check_all
+from host.health.node_consistency import compare, unused_addresses
+from ipc.files.node_directories import NodeDirectories
 
 NODES = ("n1", "n2", "n3")
 USUAL = "keepalive 1\nwarntime 2\ndeadtime 5\ninitdead 60\nauto_failback on\nnode n1 n2 n3\nbcast eth0\n"

@@ -5,7 +5,7 @@ import msgspec
 from heartbeat.messages import Member
 from heartbeat.tiebreak.arbiter import FRESH_MS, HEARD_MS, Arbiter, CastingVote
 from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 ME = Member("third", 7)
 PAIR = "a b"

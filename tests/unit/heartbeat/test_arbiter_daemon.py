@@ -8,7 +8,7 @@ import pytest
 
 from heartbeat.command import main
 from heartbeat.config.authkeys import AuthKeys, Key
-from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer
+from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.network.pings import Pings
 from heartbeat.tiebreak.arbiter_daemon import ArbiterServer, read_arbiter_state

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import heartbeat
-from heartbeat.by_systemd import UNIT, Unit, read_unit
+from heartbeat.systemd_unit import UNIT, Unit, read_unit
 
 FORCED_AFTER_S = 30 * 60
 """JobTimeoutSec of poweroff.target, reboot.target and soft-reboot.target."""

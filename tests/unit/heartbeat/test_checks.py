@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.checks import check_all, check_files
-from ipc.directories import NodeDirectories
+from heartbeat.preflight_checks import check_all, check_files
+from ipc.files.node_directories import NodeDirectories
 
 HA_CF = "node n1\nucast lo 127.0.0.1\nlogfile {log}\n{stonith}\n"
 

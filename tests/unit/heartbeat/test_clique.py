@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 
 from heartbeat.messages import Member
 from heartbeat.packets import ViewId
-from heartbeat.views.clique import Candidate, choose, connected, is_clique
+from heartbeat.views.member_selection import Candidate, choose, connected, is_clique
 
 
 def graph(edges: str, views: dict[str, tuple[int, str, int]] | None = None, late: str = "") -> dict[str, Candidate]:

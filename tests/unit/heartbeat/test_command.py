@@ -15,9 +15,9 @@ import pytest
 from heartbeat import command
 from heartbeat.command import render_status
 from heartbeat.messages import LinkStatus, Member, Quorum, QuorumBasis, Status, View
-from ipc.directories import NodeDirectories
-from ipc.frames import encode_frame
-from ipc.refusal import NotPermitted
+from ipc.access.permission_denied import NotPermitted
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.framing import encode_frame
 
 ROOT = Path(__file__).parents[3]
 NETWORK = f"127.{random.randrange(64, 250)}.{random.randrange(1, 250)}"

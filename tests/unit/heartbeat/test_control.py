@@ -6,15 +6,15 @@ from typing import cast
 import msgspec
 import pytest
 
-from heartbeat.daemon.control import ControlEvent, ControlSocket
+from heartbeat.daemon.control_socket import ControlEvent, ControlSocket
 from heartbeat.messages import Quorum, Status, StatusQuery, StopNode
 from heartbeat.supervision.events import ChildAttached, ChildDetached, StopNodeAsked
-from ipc.credentials import Credentials
-from ipc.note import Note
-from ipc.permissions import ClientCategory
-from ipc.refusal import NotPermitted
+from ipc.access.peer_credentials import Credentials
+from ipc.access.permission_denied import NotPermitted
+from ipc.access.permission_table import ClientCategory
+from ipc.log.record import Note
 from ipc.supervision import Attach
-from ipc.unix import Connection
+from ipc.transport.unix_sockets import Connection
 
 STATUS = Status("n1", 1, 1, "up", None, Quorum(True, "majority", 1, 1, True), (), ())
 

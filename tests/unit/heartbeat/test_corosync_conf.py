@@ -3,7 +3,7 @@
 import pytest
 
 from heartbeat.config.corosync_conf import BadConf, config_digest, decoded, encoded, parse, with_value, without_value
-from heartbeat.corosync.ring_files import not_in_force
+from heartbeat.corosync.config_files import not_in_force
 
 CONF = """\
 # by J\udcfcrgen

@@ -17,8 +17,8 @@ import pytest
 
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import Status, StatusQuery
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 from tests.unit.heartbeat.fake_child import BUSY, LARGE, TICK_VARIABLE
 
 ROOT = Path(__file__).parents[3]

@@ -1,8 +1,8 @@
 """Which nodes are known to run nothing: by a goodbye or by fencing, and until they are seen again."""
 
 from heartbeat.messages import Member, View
-from heartbeat.views.departed import Departed
-from ipc.units import Milliseconds
+from heartbeat.views.departed_nodes import Departed
+from ipc.time_units import Milliseconds
 
 
 def view(number: int, **lives: int) -> View:

@@ -2,10 +2,10 @@
 
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat, NodeStatus
-from heartbeat.views.detector import Detector
-from ipc.note import Note
+from heartbeat.views.failure_detector import Detector
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
 
 
 def beat(

@@ -6,11 +6,11 @@ import pytest
 
 from heartbeat.config import ha_cf_directives as parser
 from heartbeat.config.ha_cf import parse_ha_cf
-from heartbeat.config.log_places import facility_of, logfile_of
+from heartbeat.config.log_destinations import facility_of, logfile_of
 from heartbeat.config.reference import DIRECTIVES, IGNORED_SECTION
 from heartbeat.realtime import PRIORITY_DEFAULT
-from host.joining import new_cluster
-from ipc.directories import NodeDirectories
+from host.joining import initial_config
+from ipc.files.node_directories import NodeDirectories
 
 INIT = " ('crm cluster init' writes "
 ENTRIES = {entry.name: entry for entry in DIRECTIVES if entry.section != IGNORED_SECTION}
@@ -54,7 +54,7 @@ def test_computed_defaults_match_the_parser():
 
 
 def test_the_values_that_cluster_init_writes_are_documented():
-    written = [line for line in new_cluster.ha_cf("a", ()).splitlines() if not line.startswith("node ")]
+    written = [line for line in initial_config.ha_cf("a", ()).splitlines() if not line.startswith("node ")]
     documented = [
         f"{name} {entry.default.partition(INIT)[2].removesuffix(')')}"
         for name, entry in ENTRIES.items()

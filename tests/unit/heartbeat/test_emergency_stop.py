@@ -6,19 +6,19 @@ from unittest.mock import patch
 
 import pytest
 
-from heartbeat import by_systemd
-from heartbeat.daemon import after_exit
-from heartbeat.daemon.last_words_process import CrashAnnouncerProcess
+from heartbeat import systemd_unit
+from heartbeat.crash_announcement_plan import CrashAnnouncementPlan
+from heartbeat.daemon import crash_cleanup
+from heartbeat.daemon.crash_announcer_process import CrashAnnouncerProcess
+from heartbeat.daemon.crash_plan_file import SavedPlan, load_plan, save_plan
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.orphaned_resources import OrphanedResources
-from heartbeat.daemon.saved_plan import SavedPlan, load_plan, save_plan
 from heartbeat.last_words import CrashAnnouncer
-from heartbeat.last_words_plan import CrashAnnouncementPlan
 from heartbeat.lock_file import take_lock
 from heartbeat.supervision.emergency_stop import REPLACEMENTS_MAX, EmergencyStop
 from ipc.supervision import StopEverything
 from lrmd.messages import AgentName
-from remoted import after_exit as remoted_after_exit
+from remoted import crash_cleanup as remoted_after_exit
 from remoted.lease import Lease, LeaseState
 from remoted.lease_file import LeaseFile
 from tests.unit.lrmd.process import ExecutorProcess, directories_below, ocf_agent
@@ -69,23 +69,23 @@ def test_after_exit_stops_resources_in_the_saved_environment(orphan):
     directories, active = orphan()
     save(directories)
     del os.environ["OCF_ROOT"]
-    assert (after_exit.run(directories), active.exists(), load_plan(directories.run)) == (0, False, None)
+    assert (crash_cleanup.run(directories), active.exists(), load_plan(directories.run)) == (0, False, None)
 
 
 def test_after_exit_stops_resources_even_if_the_plan_is_damaged(orphan):
     directories, active = orphan()
     (directories.run / "last-words.plan").write_bytes(b"\xc1")
-    assert (after_exit.run(directories), active.exists()) == (0, False)
+    assert (crash_cleanup.run(directories), active.exists()) == (0, False)
 
 
 def test_after_exit_does_nothing_beside_a_running_node_or_after_a_clean_stop(orphan, tmp_path):
     directories, active = orphan()
     save(directories)
     with open(take_lock(directories.run / "heartbeat.lock"), "rb"):
-        assert (after_exit.run(directories), active.exists()) == (0, True)
+        assert (crash_cleanup.run(directories), active.exists()) == (0, True)
 
     CrashAnnouncerProcess(directories, None, Log("a", tmp_path / "ha-log", None, None, tmp_path), "").dismiss()
-    assert (after_exit.run(directories), active.exists()) == (0, True)
+    assert (crash_cleanup.run(directories), active.exists()) == (0, True)
 
 
 @pytest.mark.parametrize("final", [("exit-code", ""), ("signal", "stop")])
@@ -95,7 +95,7 @@ def test_a_remote_node_stops_leased_resources_if_no_restart_follows(orphan, monk
     def survives(state, result, job):
         LeaseFile(directories.run).save(Lease(state))
         monkeypatch.setenv("SERVICE_RESULT", result)
-        monkeypatch.setattr(by_systemd, "query_unit", lambda _unit: by_systemd.Unit(job=job))
+        monkeypatch.setattr(systemd_unit, "query_unit", lambda _unit: systemd_unit.Unit(job=job))
         assert remoted_after_exit.run(directories) == 0
         return active.exists()
 

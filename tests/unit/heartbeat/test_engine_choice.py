@@ -4,15 +4,15 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.checks import check_files
-from heartbeat.config.engine import record_engine, recorded_engine
+from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.config.ha_cf import parse_ha_cf
-from heartbeat.crypto.key_box import WrappingKeyPair
-from heartbeat.crypto.stream_seal import HandshakeFailed, StreamHandshake
+from heartbeat.crypto.key_wrapping import WrappingKeyPair
+from heartbeat.crypto.stream_auth import HandshakeFailed, StreamHandshake
 from heartbeat.daemon.reload import ActiveConfig, prepare_reload
 from heartbeat.file_changes import MeasureTimes, MoveAddress, SetTimes, TakeFiles
 from heartbeat.messages import Member
-from ipc.directories import NodeDirectories
+from heartbeat.preflight_checks import check_files
+from ipc.files.node_directories import NodeDirectories
 from tests.unit.heartbeat.test_seal import keys
 
 OWN = "node a b\nucast lo 127.0.0.1\nkeepalive 1\ndeadtime 90\nauto_failback off\n"

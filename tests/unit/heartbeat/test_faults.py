@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from heartbeat.events import Persist
 from heartbeat.views.agreement import Agreement
-from heartbeat.views.durable_promises import DurableStateTracker
+from heartbeat.views.durable_state import DurableStateTracker
 from heartbeat.views.membership import Membership
 from tests.seeds import FULL
 from tests.unit.heartbeat.faults import live_through

@@ -6,13 +6,13 @@ import pytest
 
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.authkeys_editing import with_active_key, with_key, without_others
-from heartbeat.config.comparison import compare_config, compare_keys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
-from heartbeat.crypto.key_box import BadBox, WrappingKeyPair, new_secret, wrap_key
+from heartbeat.config.reload_diff import compare_config, compare_keys
+from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair, new_secret, wrap_key
 from heartbeat.daemon.reload import ActiveConfig, prepare_reload
 from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode, TakeFiles
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 HA_CF = """\
 # two rooms

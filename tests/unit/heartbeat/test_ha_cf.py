@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.config.classic_lines import StonithLine
+from heartbeat.config.cib_import_settings import StonithLine
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.config.ha_cf_editing import without_node
 from heartbeat.config.links import ArbiterAddress, Bcast, Mcast, Ucast
-from heartbeat.tiebreak.evidence import Tiebreakers
-from ipc.problems import render
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
+from ipc.text.config_problems import render
 
 PATH = Path("/etc/ha.d/ha.cf")
 MINIMUM = "auto_failback on\nbcast eth0\nnode node1 node2\n"

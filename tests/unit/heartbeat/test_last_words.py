@@ -8,9 +8,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from heartbeat import last_words_plan
-from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused, DatagramSealer
-from heartbeat.daemon.last_words_process import CrashAnnouncerProcess
+from heartbeat import crash_announcement_plan
+from heartbeat.crash_announcement_plan import DISMISSAL, DRAIN_ANNOUNCEMENTS, HOLDS_MS, pauses_ms
+from heartbeat.crypto.datagram_auth import DatagramOpener, DatagramRefused, DatagramSealer
+from heartbeat.daemon.crash_announcer_process import CrashAnnouncerProcess
 from heartbeat.daemon.log import Log
 from heartbeat.events import (
     Booted,
@@ -19,16 +20,15 @@ from heartbeat.events import (
     Persisted,
 )
 from heartbeat.last_words import await_end
-from heartbeat.last_words_plan import DISMISSAL, DRAIN_ANNOUNCEMENTS, HOLDS_MS, pauses_ms
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
 from heartbeat.packets import Heartbeat, LastWord, Packet, Remains
-from heartbeat.supervision.children import LAST_WORDS_LOCK
+from heartbeat.supervision.child_processes import LAST_WORDS_LOCK
 from heartbeat.supervision.events import ChildAttached, ProcessStarted
-from heartbeat.views.emptying import DrainingPeers
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from heartbeat.views.draining_peers import DrainingPeers
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from tests.unit.heartbeat.cluster import SETTINGS
 from tests.unit.heartbeat.test_node import A, B, Bench, heartbeats, of, told
 from tests.unit.heartbeat.test_seal import ALICE, SALT, keys
@@ -190,7 +190,7 @@ def test_a_word_holds_until_the_next_but_one() -> None:
 # the one who speaks
 
 
-def leave(connection: socket.socket, will: last_words_plan.CrashAnnouncementPlan) -> None:
+def leave(connection: socket.socket, will: crash_announcement_plan.CrashAnnouncementPlan) -> None:
     descriptor = os.memfd_create("testament")
     os.write(descriptor, msgspec.msgpack.encode(will))
     socket.send_fds(connection, [b"testament"], [descriptor])
@@ -203,7 +203,7 @@ def test_the_newest_plan_counts_unless_the_process_left_in_good_order(dismissed:
     with its:
         with mine:
             for name in ("first", "second"):
-                leave(mine, last_words_plan.CrashAnnouncementPlan(name, (), (), (), (), None))
+                leave(mine, crash_announcement_plan.CrashAnnouncementPlan(name, (), (), (), (), None))
             if dismissed:
                 mine.send(DISMISSAL)
         left = await_end(its, lambda _: None)

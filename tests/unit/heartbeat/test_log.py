@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from heartbeat.config.ha_cf import parse_ha_cf
-from heartbeat.config.log_places import agents_log
+from heartbeat.config.log_destinations import agents_log
 from heartbeat.daemon.log import Log
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 
 NOTICE = Note("notice", "view.installed", "View 3 is installed", {"view": 3})
 INFO = Note("info", "peer.heard", "Heard two", {"peer": "two"})

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from heartbeat.events import DatagramReceived
 from heartbeat.messages import Member
-from heartbeat.network.link_watch import LinkManager
+from heartbeat.network.link_manager import LinkManager
 from heartbeat.network.packet_reader import PacketReader
 from heartbeat.packets import SizeProbe
 from heartbeat.timing import Timing
-from heartbeat.views.announcer import AdvertisedState, Announcer, HeartbeatExtras
+from heartbeat.views.heartbeat_sender import AdvertisedState, Announcer, HeartbeatExtras
 from heartbeat.views.membership import BOUND_TIMER
 from tests.unit.heartbeat.cluster import Cluster
 

@@ -5,7 +5,7 @@ from heartbeat.messages import QuorumChanged, View, ViewInstalled, ViewLost
 from heartbeat.node import HEARTBEAT_TIMER
 from heartbeat.packets import Accept, Heartbeat, Install, Packet, Propose
 from heartbeat.supervision.events import ExecutorReported
-from heartbeat.views.detector import TIMER_PREFIX
+from heartbeat.views.failure_detector import TIMER_PREFIX
 from ipc.supervision import ExecutorState
 from ipc.timers import TimerFired
 from tests.unit.heartbeat.cluster import SETTINGS, Cluster

@@ -36,7 +36,7 @@ from heartbeat.messages import (
 )
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Accept, Heartbeat, Install, NodeStatus, Packet, Propose, Refuse, ViewId, Withdraw
-from heartbeat.quorum.self_reset import ResetPromise
+from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import Chunk, CloseLink, PeerLinkUp, Resume, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
     ChildAttached,
@@ -49,10 +49,10 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import ExecutorState, ViewState
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 from tests.unit.heartbeat.cluster import SETTINGS
 
 A = Member("a", 1)

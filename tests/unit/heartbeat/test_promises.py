@@ -1,7 +1,7 @@
 """What is on disk before it is used."""
 
 from heartbeat.events import DurableState
-from heartbeat.views.durable_promises import RESERVE, DurableStateTracker
+from heartbeat.views.durable_state import RESERVE, DurableStateTracker
 
 SAVED = DurableState(generation=4, voted=20, nodes=("a", "b"))
 

@@ -4,8 +4,8 @@ import pytest
 
 from heartbeat.messages import Member, Quorum, View
 from heartbeat.quorum.votes import QuorumCore
-from heartbeat.tiebreak.evidence import Evidence
-from ipc.units import Milliseconds
+from heartbeat.tiebreak.quorum_inputs import Evidence
+from ipc.time_units import Milliseconds
 
 NEVER = Milliseconds(0)
 EARLY = Milliseconds(100)

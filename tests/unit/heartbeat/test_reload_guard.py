@@ -8,19 +8,19 @@ import pytest
 from msgspec.structs import replace
 
 from crmd.messages import NodeFiles
-from heartbeat.checks import check_files
 from heartbeat.config.authkeys import parse_authkeys
-from heartbeat.crypto.key_box import WrappingKeyPair
-from heartbeat.daemon import reload_guard, shell
+from heartbeat.crypto.key_wrapping import WrappingKeyPair
+from heartbeat.daemon import base_daemon, reload_guard
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.loop import HeartbeatDaemon
+from heartbeat.daemon.native_stack import HeartbeatDaemon
 from heartbeat.daemon.reload import ActiveConfig, prepare_reload
 from heartbeat.daemon.watchdog_feeder import save_reset_promise
 from heartbeat.events import DurableState
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.network.links import LastHeard, plan_links
+from heartbeat.preflight_checks import check_files
 from heartbeat.realtime import boot_clock
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from tests.unit.heartbeat.test_alike import member, told
 from tests.unit.heartbeat.test_daemon import free_port
 
@@ -47,7 +47,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
     log, applied = Log("n1", None, None, None, path / "log"), []
 
     async def reload():
-        place = shell.LocalNode("n1", directories, None, is_machine=False)
+        place = base_daemon.LocalNode("n1", directories, None, is_machine=False)
         daemon = HeartbeatDaemon(place, files.config, files.keys, DurableState(), log)
         layer = SimpleNamespace(view=SimpleNamespace(names=members), quorum=SimpleNamespace(quorate=True))
         vars(daemon).update(_layer=layer, _take=lambda ready, _: applied.append(ready.discard()))

@@ -5,12 +5,12 @@ import random
 import pytest
 
 from heartbeat.config.authkeys import METHODS, AuthKeys, Key, Method
-from heartbeat.crypto.datagram_seal import WINDOW, DatagramOpener, DatagramRefused, DatagramSealer, ReplayWindow
-from heartbeat.crypto.seal import BadSeal, derive_seal
-from heartbeat.crypto.stream_seal import HandshakeFailed, StreamHandshake, StreamSeals
+from heartbeat.crypto.datagram_auth import WINDOW, DatagramOpener, DatagramRefused, DatagramSealer, ReplayWindow
+from heartbeat.crypto.message_auth import BadSeal, derive_seal
+from heartbeat.crypto.stream_auth import HandshakeFailed, StreamHandshake, StreamSeals
 from heartbeat.messages import Member
-from heartbeat.network.refusals import LOG_INTERVAL_MS, Refusals
-from ipc.units import Milliseconds
+from heartbeat.network.rejected_packets import LOG_INTERVAL_MS, Refusals
+from ipc.time_units import Milliseconds
 
 SECRET = b"an-example-secret"
 REAL_METHODS: tuple[Method, ...] = ("md5", "sha1", "sha256", "aes256-gcm")

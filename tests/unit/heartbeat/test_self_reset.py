@@ -9,8 +9,8 @@ import pytest
 from heartbeat.daemon.watchdog_feeder import FAILED, clear_reset_promise, load_reset_promise, save_reset_promise
 from heartbeat.messages import Member, SelfReset, View
 from heartbeat.packets import Heartbeat, ViewId
-from heartbeat.quorum.self_reset import PeerPromises, ResetPromise
-from ipc.units import Milliseconds
+from heartbeat.quorum.watchdog_fencing import PeerPromises, ResetPromise
+from ipc.time_units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")
 VIEW = View(5, "a", (A, B, C))

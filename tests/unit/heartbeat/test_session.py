@@ -7,7 +7,6 @@ import pytest
 
 from heartbeat.messages import Delivered, Member, View
 from heartbeat.session.chunks import WINDOW_BYTES, OutboundStream
-from heartbeat.session.delivery import TURN_BYTES_MAX, Session
 from heartbeat.session.messages import (
     Ack,
     Chunk,
@@ -25,9 +24,10 @@ from heartbeat.session.messages import (
     SessionEvent,
     StreamBroken,
 )
-from ipc.note import Note
+from heartbeat.session.reliable_delivery import TURN_BYTES_MAX, Session
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 MESSAGE_MAX = 4 * 1024 * 1024
 A, B, C = Member("a", 1), Member("b", 1), Member("c", 1)

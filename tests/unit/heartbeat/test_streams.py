@@ -3,9 +3,9 @@
 import asyncio
 import socket
 
-from heartbeat.crypto.stream_seal import NONCE_BYTES, StreamHandshake
+from heartbeat.crypto.stream_auth import NONCE_BYTES, StreamHandshake
 from heartbeat.messages import Member
-from heartbeat.network.streams import StreamEnd, StreamHub
+from heartbeat.network.tcp_streams import StreamEnd, StreamHub
 from tests.unit.heartbeat.test_seal import keys
 
 

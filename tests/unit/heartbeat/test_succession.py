@@ -3,7 +3,7 @@
 import pytest
 
 from heartbeat.messages import Member, View, unheard
-from heartbeat.views.view_change import compare_views
+from heartbeat.views.membership_change import compare_views
 from tests.unit.heartbeat.test_detector import at, beat, detector
 
 A, B, C = (Member(name, 1) for name in "abc")

@@ -24,10 +24,10 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from heartbeat.supervision.supervisor import ATTACH_MS, HANG_MS, MOVING_MS_MAX, SURRENDER_MS_MAX, Supervisor
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import ExecutorState, ProcessName, StopEverything
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 EMPTY = ExecutorState(empty=True, settled=True)
 BUSY = ExecutorState(empty=False, settled=True)

@@ -8,7 +8,7 @@ import pytest
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import KnownDown
 from heartbeat.packets import WITHOUT_ARBITER
-from heartbeat.tiebreak.evidence import Tiebreakers
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from tests.unit.heartbeat.pair import ARBITER, NODES, ROUTER, TIES, Pair, outcome, ways
 
 PAGE = Path(__file__).parents[3] / "docs" / "user" / "two-nodes.md"

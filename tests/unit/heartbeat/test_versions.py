@@ -4,8 +4,8 @@ from msgspec.structs import replace
 
 from heartbeat.packets import Heartbeat, ViewId
 from heartbeat.supervision.events import EndHeartbeat
-from heartbeat.views import versions
-from ipc.note import Note
+from heartbeat.views import protocol_versions
+from ipc.log.record import Note
 from tests.unit.heartbeat.test_node import A, B, Bench, of
 
 
@@ -15,8 +15,8 @@ def beat(oldest: int, newest: int, view: ViewId | None = None) -> Heartbeat:
 
 
 def test_a_version_in_common_is_enough() -> None:
-    assert versions.is_understood(beat(1, 9))
-    assert versions.is_understood(beat(versions.NEWEST, versions.NEWEST + 3))
+    assert protocol_versions.is_understood(beat(1, 9))
+    assert protocol_versions.is_understood(beat(protocol_versions.NEWEST, protocol_versions.NEWEST + 3))
 
 
 def test_a_member_leaves_a_stranger_out_and_says_so_once() -> None:
@@ -41,8 +41,8 @@ def test_of_two_that_begin_the_older_one_ends(monkeypatch) -> None:
     older = Bench()
     older.live()
     assert of(EndHeartbeat, older.receive(beat(7, 8)))
-    monkeypatch.setattr(versions, "OLDEST", 5)
-    monkeypatch.setattr(versions, "NEWEST", 6)
+    monkeypatch.setattr(protocol_versions, "OLDEST", 5)
+    monkeypatch.setattr(protocol_versions, "NEWEST", 6)
     newer = Bench()
     newer.live()
     assert of(EndHeartbeat, newer.receive(beat(1, 1))) == []

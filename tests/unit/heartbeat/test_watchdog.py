@@ -10,7 +10,7 @@ import pytest
 
 from heartbeat.daemon import watchdog
 from heartbeat.daemon.watchdog import Watchdog, arm
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 SETTIMEOUT, MAGICCLOSE, ALARMONLY = 0x0080, 0x0100, 0x0400
 FULL = SETTIMEOUT | MAGICCLOSE

@@ -2,7 +2,7 @@
 
 import pytest
 
-from host.health.members_alike import compare
+from host.health.node_consistency import compare
 from tests.unit.host.test_members_alike import ONE, TWO, changed
 
 

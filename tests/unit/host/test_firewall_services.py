@@ -5,7 +5,7 @@ from pathlib import Path
 from lxml import etree
 
 from console.privileged.__main__ import PORT
-from crmd.remote_access.machines import DEFAULT_PORT
+from crmd.remote_access.remote_node_certificates import DEFAULT_PORT
 from heartbeat.config.links import UDP_PORT_DEFAULT
 from host.joining.connection import PORT_DEFAULT
 

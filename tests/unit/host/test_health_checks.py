@@ -11,16 +11,16 @@ from crmd.messages import Divergence
 from heartbeat.file_changes import Stall, WatchdogNow
 from host.health.assessment import A_FILE, about_divergences
 from host.health.fencing_state import about_last_test
-from host.health.members_alike import about_stalls, compare
+from host.health.node_consistency import about_stalls, compare
 from host.health.publishing import published
-from ipc.notice import OTHER, Topic
-from manage.actions.asking_devices import FencingTest
+from ipc.status_notices import OTHER, Topic
+from manage.actions.fence_device_checks import FencingTest
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.status.checks import check_results
+from manage.status.controller_status import ControllerStatus
 from manage.status.finding import REMEMBERED_S, UNSEEN, WRONG, Finding
 from manage.status.health import findings
-from manage.status.live_parts import ControllerStatus
-from manage.status.served import read_status_with_services
+from manage.status.service_status import read_status_with_services
 from stonith.messages import DeviceAnswer
 from tests.unit.console.clusters import WELL
 from tests.unit.crmsh.samples import TWO_NODES

@@ -8,14 +8,14 @@ import pytest
 
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
-from cib.values.other_manager_mark import OTHER_MANAGER
-from crmd.classic.files import read_plan
+from cib.values.other_cluster_manager import OTHER_MANAGER
+from crmd.classic_import.files import read_plan
 from heartbeat.config.ha_cf import parse_ha_cf
-from host.adopting import from_heartbeat, heartbeat_here
-from host.adopting.from_heartbeat import HeartbeatCluster, first_cib, migration_objections
-from ipc.directories import NodeDirectories
+from host.adoption import from_heartbeat, heartbeat_control
+from host.adoption.from_heartbeat import HeartbeatCluster, first_cib, migration_objections
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure
 from manage.configuration.verify import verify_cib
-from manage.ground.failure import Failure
 
 HERE = os.uname().nodename
 HA_CF = "keepalive 1\ndeadtime 9\nbcast lo\n{}node " + HERE + " other\n"
@@ -78,8 +78,8 @@ def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path,
         raise Failure(1, "there is no room")
 
     for name in ("end", "start"):
-        monkeypatch.setattr(heartbeat_here, name, note(name))
-    monkeypatch.setattr(heartbeat_here, "starts_at_boot", lambda: True)
+        monkeypatch.setattr(heartbeat_control, name, note(name))
+    monkeypatch.setattr(heartbeat_control, "starts_at_boot", lambda: True)
     monkeypatch.setattr(from_heartbeat.machine, "claim", fail)
     monkeypatch.setattr(from_heartbeat.machine, "release", note("release"))
     monkeypatch.setattr(from_heartbeat.service, "stop", note("stop"))
@@ -98,11 +98,11 @@ def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path,
 
 @pytest.mark.parametrize("stonith", ["", "stonith_host * ssh other\n"])
 def test_the_way_back_leads_to_fencing_where_ha_cf_has_it(tmp_path, monkeypatch, stonith):
-    for module, name in ((heartbeat_here, "end"), (from_heartbeat.machine, "claim")):
+    for module, name in ((heartbeat_control, "end"), (from_heartbeat.machine, "claim")):
         monkeypatch.setattr(module, name, lambda **_: None)
     for name in ("enable", "start"):
         monkeypatch.setattr(from_heartbeat.service, name, lambda: None)
-    monkeypatch.setattr(heartbeat_here, "starts_at_boot", lambda: True)
+    monkeypatch.setattr(heartbeat_control, "starts_at_boot", lambda: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     directories.config.mkdir()
     (directories.config / "ha.cf").write_text(HA_CF.format(stonith))

@@ -10,14 +10,14 @@ from cib.operations import apply_requests
 from cib.settings import set_property
 from heartbeat.config.corosync_conf import parse
 from heartbeat.config.ha_cf import parse_ha_cf
-from host.adopting import engine_files, pacemaker_marks, ring_groups
-from host.adopting.converting import our_cib
-from host.adopting.corosync_conf import read_corosync_conf
-from host.adopting.from_pacemaker import configuration_for_pacemaker
-from host.adopting.objections import Sbd, objections
-from host.adopting.other_manager import read_sbd
+from host.adoption import cpg_groups, pacemaker_maintenance, stack_conversion
+from host.adoption.config_conversion import our_cib
+from host.adoption.corosync_conf import read_corosync_conf
+from host.adoption.from_pacemaker import configuration_for_pacemaker
+from host.adoption.pacemaker_control import read_sbd
+from host.adoption.preflight import Sbd, objections
+from manage.common.failure import Failure
 from manage.configuration.verify import verify, verify_cib
-from manage.ground.failure import Failure
 from tests.unit.crmsh.test_adopting import CONF, DB, LINKS, theirs
 
 HA_CF = "# ours\nlogfile /var/log/ha-log\nkeepalive 1\ndeadtime 7\ninitdead 20\nbcast eth0 eth1\nnode a b\n"
@@ -71,14 +71,14 @@ def test_pacemakers_marks_stay_on_its_side():
     marked = configuration_for_pacemaker(Document.from_bytes(our_cib(theirs())), theirs(), is_marked=True)
     assert [node.attributes for node in nodes(marked)] == [{"maintenance": "true"}] * 2
     assert [each for each in verify(marked) if each.code.startswith("schema.")] == []
-    assert pacemaker_marks.are_in(marked)
-    assert not pacemaker_marks.are_in(Document.from_bytes(our_cib(marked)))
+    assert pacemaker_maintenance.are_in(marked)
+    assert not pacemaker_maintenance.are_in(Document.from_bytes(our_cib(marked)))
 
 
 def test_the_groups_of_a_ring_say_who_runs_what():
     text = "Group Name\t       PID\t   Node ID\ncrmd\\x00\n\t\t 7\t 2 (10.0.0.2)\npacekeeper\n\t\t 9\t 1 (10.0.0.1)\n"
-    groups = ring_groups.read_groups(text)
-    assert (ring_groups.with_pacemaker(groups), ring_groups.with_ours(groups)) == ({"2"}, {"1"})
+    groups = cpg_groups.read_groups(text)
+    assert (cpg_groups.with_pacemaker(groups), cpg_groups.with_ours(groups)) == ({"2"}, {"1"})
 
 
 @pytest.mark.parametrize(("stack", "named"), [("pacekeeper", True), ("corosync", False)])
@@ -91,19 +91,19 @@ def test_nodes_keep_their_ids_where_corosync_can_have_them():
     members = [
         ConfiguredNode(its, name, "member", {}) for name, its in zip("abcd", ("x", "1", "70000", "7"), strict=True)
     ]
-    assert engine_files.node_ids(members) == {"a": 2, "b": 1, "c": 3, "d": 7}
+    assert stack_conversion.node_ids(members) == {"a": 2, "b": 1, "c": 3, "d": 7}
 
 
 @pytest.mark.parametrize(("line", "waits"), [("", False), ("wait_for_all two\n", True)])
 def test_nodes_links_and_times_go_forth_and_back(line, waits):
-    conf = engine_files.corosync_conf("shop", config_of(HA_CF + line), {"a": 5, "b": 2}, ADDRESSES)
+    conf = stack_conversion.corosync_conf("shop", config_of(HA_CF + line), {"a": 5, "b": 2}, ADDRESSES)
     root = parse(conf)
     assert (root.get("totem.token"), root.get("quorum.two_node")) == ("7000", "1")
     assert (root.all("nodelist.node.name"), root.all("nodelist.node.nodeid")) == (["b", "a"], ["2", "5"])
-    forth = engine_files.ha_cf_for_corosync(HA_CF + line)
+    forth = stack_conversion.ha_cf_for_corosync(HA_CF + line)
     assert forth == "# ours\nlogfile /var/log/ha-log\ninitdead 20\nengine corosync\n"
 
-    back = config_of(engine_files.ha_cf_for_heartbeat(forth, 20_000, read_corosync_conf(conf, ""), "a", LINKS))
+    back = config_of(stack_conversion.ha_cf_for_heartbeat(forth, 20_000, read_corosync_conf(conf, ""), "a", LINKS))
     assert (back.engine, back.nodes, back.deadtime, back.wait_for_all) == ("heartbeat", ("a", "b"), 7000, waits)
     assert {link.address for link in back.links} == {*ADDRESSES["a"], *ADDRESSES["b"]}
     assert back.logfile == "/var/log/ha-log"
@@ -111,4 +111,4 @@ def test_nodes_links_and_times_go_forth_and_back(line, waits):
 
 def test_a_node_that_lacks_a_link_is_named():
     with pytest.raises(Failure, match=r"b has 10\.0\.0\.2$"):
-        engine_files.corosync_conf("shop", config_of(HA_CF), {"a": 1, "b": 2}, ADDRESSES | {"b": ["10.0.0.2"]})
+        stack_conversion.corosync_conf("shop", config_of(HA_CF), {"a": 1, "b": 2}, ADDRESSES | {"b": ["10.0.0.2"]})

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from host import log_rotation
-from host.placing.system_files import REOPEN_LOGS, settings, units
-from ipc.directories import NodeDirectories
-from ipc.distribution import DEBIAN, SUSE
+from host.install.system_files import REOPEN_LOGS, settings, units
+from ipc.files.node_directories import NodeDirectories
+from ipc.system.linux_distribution import DEBIAN, SUSE
 from tests.unit.heartbeat.test_daemon import nodes, wait_for  # noqa: F401
 
 PROGRAMS = Path("/opt/bin")

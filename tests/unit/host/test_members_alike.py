@@ -6,7 +6,7 @@ import msgspec
 
 from crmd.messages import NodeFiles
 from heartbeat.file_changes import Death, FilesTaken, Keys, KeyShown, LinkNow, NarrowPath, NodeNow, RefusedSender
-from host.health.members_alike import compare, refused_nodes
+from host.health.node_consistency import compare, refused_nodes
 
 KEYS = Keys(1, (KeyShown(1, "aes256-gcm", b"one"),), b"")
 

@@ -1,7 +1,7 @@
 """The advice for an MTU black hole includes a command only if that command is right for every node."""
 
 from heartbeat.file_changes import NarrowPath
-from host.health.members_alike import compare
+from host.health.node_consistency import compare
 from tests.unit.host.test_members_alike import ONE, TWO, link
 
 

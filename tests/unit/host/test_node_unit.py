@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from host.placing import node_unit, system_files
+from host.install import heartbeat_unit, system_files
 from lrmd.agent_path import provide_commands
 
 
@@ -17,17 +17,17 @@ def places(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path,
     link.parent.mkdir(parents=True)
     theirs.parent.mkdir()
     theirs.write_text("[Unit]\nDescription=Heartbeat\n")
-    monkeypatch.setattr(node_unit, "_PLACE", ours)
-    monkeypatch.setattr(node_unit, "_OTHERS", (theirs,))
+    monkeypatch.setattr(heartbeat_unit, "_PLACE", ours)
+    monkeypatch.setattr(heartbeat_unit, "_OTHERS", (theirs,))
     return ours, theirs, link
 
 
 def test_an_update_renews_our_unit_only_where_it_is_in_force(places):
     ours, _, _ = places
-    node_unit.install_if_free()
+    heartbeat_unit.install_if_free()
     assert not ours.exists()
     ours.write_text("[Unit]\nDescription=Pacekeeper cluster node\n")
-    node_unit.install_if_free()
+    heartbeat_unit.install_if_free()
     assert "StateDirectoryMode=0750" in ours.read_text()
 
 
@@ -35,22 +35,22 @@ def test_an_update_leaves_it_masked(places):
     ours, theirs, _ = places
     theirs.unlink()
     ours.symlink_to(os.devnull)
-    node_unit.install_if_free()
+    heartbeat_unit.install_if_free()
     assert ours.is_symlink()
 
 
 def test_a_link_that_was_made_for_one_never_starts_the_other(places):
     ours, theirs, link = places
-    node_unit.place()
+    heartbeat_unit.place()
     link.symlink_to(ours)
-    node_unit.restore_classic()
+    heartbeat_unit.restore_classic()
     assert not link.is_symlink()
 
     link.symlink_to(theirs)
-    node_unit.withdraw()
+    heartbeat_unit.withdraw()
     assert link.is_symlink()
     theirs.unlink()
-    node_unit.install_if_free()
+    heartbeat_unit.install_if_free()
     assert (ours.exists(), link.is_symlink()) == (True, False)
 
 

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from host.placing import package_scripts, stand_ins
-from host.placing.diversions import Diversions
+from host.install import compatibility_units, maintainer_script_guard
+from host.install.diversions import Diversions
 from tests.unit.host.test_placing import interruptions, state
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
 
-PLACES = {program.name: program.relative_to("/") for program in package_scripts.PROGRAMS}
+PLACES = {program.name: program.relative_to("/") for program in maintainer_script_guard.PROGRAMS}
 
 
 @pytest.fixture
@@ -24,7 +24,7 @@ def root(tmp_path: Path) -> Path:
         (tmp_path / place).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / place).write_text('#!/bin/sh\nprintf "%s|" "$@"; exit 5\n')
         (tmp_path / place).chmod(0o755)
-    stand_ins.place(tmp_path)
+    compatibility_units.place(tmp_path)
     return tmp_path
 
 
@@ -48,34 +48,34 @@ def called(root: Path, name: str, *words: str, package: str = "pacemaker") -> tu
     ],
 )
 def test_a_package_reaches_all_units_but_ours(root, line, given):
-    package_scripts.place(root)
+    maintainer_script_guard.place(root)
     assert called(root, *line.split()) == (given, 5 if given else 0)
 
 
 def test_a_package_does_not_restart_the_corosync_on_which_the_node_lives(root):
-    stand_ins.place(root, keeps_corosync=True)
-    package_scripts.place(root)
+    compatibility_units.place(root, keeps_corosync=True)
+    maintainer_script_guard.place(root)
     assert called(root, "deb-systemd-invoke", "restart", "corosync.service", package="corosync") == ("", 0)
 
 
 def test_what_people_type_arrives_as_it_is(root):
-    package_scripts.place(root)
+    maintainer_script_guard.place(root)
     assert called(root, "invoke-rc.d", "pacemaker", "stop", package="") == ("pacemaker|stop|", 5)
     assert called(root, "invoke-rc.d", "a b", "*", "") == ("a b|*||", 5)
 
 
 def test_the_programs_work_after_a_power_cut_at_any_point_and_come_back(root, monkeypatch):
     before = state(root)
-    for _ in interruptions(monkeypatch, lambda: package_scripts.place(root)):
+    for _ in interruptions(monkeypatch, lambda: maintainer_script_guard.place(root)):
         assert {called(root, name, "nginx") for name in PLACES} == {("nginx|", 5)}
-        package_scripts.remove(root)
+        maintainer_script_guard.remove(root)
         assert state(root) == before
 
 
 def test_a_program_that_an_administrator_has_diverted_stays_his(root):
-    program = package_scripts.PROGRAMS[0]
+    program = maintainer_script_guard.PROGRAMS[0]
     subprocess.run(["dpkg-divert", "--root", root, "--local", "--no-rename", program], capture_output=True, check=True)
-    package_scripts.place(root)
+    maintainer_script_guard.place(root)
     assert called(root, program.name, "pacemaker", "stop") == ("pacemaker|stop|", 5)
-    package_scripts.remove(root)
+    maintainer_script_guard.remove(root)
     assert list(Diversions(root).listed()) == [program]

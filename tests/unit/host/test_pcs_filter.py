@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from host.placing import pcs_filter
-from host.placing.diversions import Diversions
+from host.install import pcs_wrapper
+from host.install.diversions import Diversions
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
 
@@ -18,7 +18,7 @@ def pcs(tmp_path):
     path.parent.mkdir(parents=True)
     path.write_text('#!/bin/sh\nprintf "%s|" "$@"; exit 5\n')
     path.chmod(0o755)
-    pcs_filter.place(tmp_path)
+    pcs_wrapper.place(tmp_path)
     return path
 
 
@@ -50,7 +50,7 @@ def test_all_else_arrives_as_it_is(pcs):
 
 def test_nothing_is_left_where_its_package_was_removed_meanwhile(pcs, tmp_path):
     pcs.with_name("pcs.distrib").unlink()
-    pcs_filter.place(tmp_path)
+    pcs_wrapper.place(tmp_path)
     assert called(pcs, "status").returncode == 127
-    pcs_filter.remove(tmp_path)
+    pcs_wrapper.remove(tmp_path)
     assert (list(pcs.parent.iterdir()), Diversions(tmp_path).listed()) == ([], {})

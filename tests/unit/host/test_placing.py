@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from host.placing import names, other_stack
-from host.placing.diversions import OWN_LIST
-from host.placing.errors import InstallError
+from host.install import command_links, pacemaker_detection
+from host.install.diversions import OWN_LIST
+from host.install.errors import InstallError
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
 
@@ -28,16 +28,16 @@ class PowerCutError(BaseException):
 @pytest.fixture
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Path:
     """A machine on which another package has `crm_mon`, and nobody `crm`."""
-    monkeypatch.setattr(names, "programs", lambda: {path: OURS / path.name for path in (TAKEN, FREE)})
-    monkeypatch.setattr(names, "grammars", dict)
-    monkeypatch.setattr(names, "own_program", lambda: OURS / "pacekeeper")
-    monkeypatch.setattr(other_stack, "running", list)
+    monkeypatch.setattr(command_links, "programs", lambda: {path: OURS / path.name for path in (TAKEN, FREE)})
+    monkeypatch.setattr(command_links, "grammars", dict)
+    monkeypatch.setattr(command_links, "own_program", lambda: OURS / "pacekeeper")
+    monkeypatch.setattr(pacemaker_detection, "running", list)
     for directory in ("usr/sbin", "var/lib/dpkg"):
         (tmp_path / directory).mkdir(parents=True)
     (tmp_path / "usr/sbin/crm_mon").write_text("theirs")
     if getattr(request, "param", "") == "rpm":
-        names.below(tmp_path, OWN_LIST).parent.mkdir(parents=True)
-        names.below(tmp_path, OWN_LIST).touch()
+        command_links.below(tmp_path, OWN_LIST).parent.mkdir(parents=True)
+        command_links.below(tmp_path, OWN_LIST).touch()
     return tmp_path
 
 
@@ -73,7 +73,7 @@ def interruptions(monkeypatch: pytest.MonkeyPatch, work: Callable[[], object]) -
             for where, name in ((os, "link"), (os, "replace"), (Path, "unlink"), (Path, "touch"), (Path, "symlink_to")):
                 patched.setattr(where, name, cut_before(getattr(where, name)))
             for name in ("add", "remove"):
-                patched.setattr(names.Diversions, name, cut_before(getattr(names.Diversions, name)))
+                patched.setattr(command_links.Diversions, name, cut_before(getattr(command_links.Diversions, name)))
             try:
                 work()
             except PowerCutError:
@@ -87,41 +87,41 @@ def interruptions(monkeypatch: pytest.MonkeyPatch, work: Callable[[], object]) -
 @BOTH
 def test_all_names_are_ours_until_they_are_taken_back(root: Path) -> None:
     before = state(root)
-    assert names.place(root) == [TAKEN]
+    assert command_links.place(root) == [TAKEN]
     placed = state(root)
     assert placed["usr/sbin/crm_mon"] == str(OURS / "crm_mon")
     assert placed["usr/sbin/crm_mon.distrib"] == "theirs"
     assert placed["usr/sbin/crm"] == str(OURS / "crm")
-    assert names.is_placed(root)
-    assert names.place(root) == [TAKEN]
+    assert command_links.is_placed(root)
+    assert command_links.place(root) == [TAKEN]
     assert state(root) == placed
-    assert names.restore_originals(root) == [TAKEN]
+    assert command_links.restore_originals(root) == [TAKEN]
     assert state(root) == before
-    assert names.restore_originals(root) == []
+    assert command_links.restore_originals(root) == []
     assert state(root) == before
 
 
 @BOTH
 def test_where_only_installed_the_free_names_are_ours(root: Path) -> None:
     before = state(root)
-    names.link_free_names(root)
+    command_links.link_free_names(root)
     offered = state(root)
     assert offered.keys() - before.keys() == {"usr/sbin/crm", "usr/sbin/pacekeeper"}
-    names.place(root)
-    names.restore_originals(root)
+    command_links.place(root)
+    command_links.restore_originals(root)
     assert state(root) == offered
-    names.place(root)
-    names.withdraw(root)
+    command_links.place(root)
+    command_links.withdraw(root)
     assert state(root) == before
 
 
 @BOTH
 @pytest.mark.parametrize("is_resumed", [True, False])
-@pytest.mark.parametrize("change", [names.place, names.restore_originals])
+@pytest.mark.parametrize("change", [command_links.place, command_links.restore_originals])
 def test_an_interrupted_change_is_finished_or_undone_by_the_next(
     root: Path, monkeypatch: pytest.MonkeyPatch, change: Callable[[Path], object], is_resumed: bool
 ) -> None:
-    undo = names.restore_originals if change is names.place else names.place
+    undo = command_links.restore_originals if change is command_links.place else command_links.place
     undo(root)
     before = state(root)
     for _ in interruptions(monkeypatch, lambda: change(root)):
@@ -133,10 +133,10 @@ def test_an_interrupted_change_is_finished_or_undone_by_the_next(
 
 
 def test_what_a_package_puts_aside_meanwhile_is_what_comes_back(root: Path) -> None:
-    names.place(root)
+    command_links.place(root)
     (root / "usr/sbin/crm_mon.distrib").write_text("theirs, newer")
     (root / "usr/sbin/crm.distrib").write_text("a package that came later")
-    assert names.restore_originals(root) == [FREE, TAKEN]
+    assert command_links.restore_originals(root) == [FREE, TAKEN]
     assert (root / "usr/sbin/crm_mon").read_text() == "theirs, newer"
     assert (root / "usr/sbin/crm").read_text() == "a package that came later"
 
@@ -144,14 +144,14 @@ def test_what_a_package_puts_aside_meanwhile_is_what_comes_back(root: Path) -> N
 @pytest.mark.parametrize("root", ["rpm"], indirect=True)
 @pytest.mark.parametrize("is_noticed", [True, False])
 def test_what_rpm_writes_into_a_place_meanwhile_is_what_comes_back(root: Path, is_noticed: bool) -> None:
-    names.place(root)
+    command_links.place(root)
     for path in (TAKEN, FREE):
-        names.below(root, path).unlink()
-        names.below(root, path).write_text("theirs, newer")
+        command_links.below(root, path).unlink()
+        command_links.below(root, path).write_text("theirs, newer")
     if is_noticed:
-        assert names.place(root) == [FREE, TAKEN]
+        assert command_links.place(root) == [FREE, TAKEN]
         assert state(root)["usr/sbin/crm_mon"] == str(OURS / "crm_mon")
-    assert names.restore_originals(root) == [FREE, TAKEN]
+    assert command_links.restore_originals(root) == [FREE, TAKEN]
     assert [path.read_text() for path in (root / "usr/sbin").iterdir()] == ["theirs, newer"] * 2
 
 
@@ -160,39 +160,39 @@ def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monk
     aside.write_text("somebody's")
     before = state(root)
     with pytest.raises(InstallError, match=r"/usr/sbin/crm_mon\.distrib is there already"):
-        names.place(root)
+        command_links.place(root)
     assert state(root) == before
     aside.unlink()
     subprocess.run(["dpkg-divert", "--quiet", "--root", root, "--no-rename", "--add", FREE], check=True)
     before = state(root)
     with pytest.raises(InstallError, match="/usr/sbin/crm is diverted by the administrator"):
-        names.place(root)
+        command_links.place(root)
     assert state(root) == before
-    monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "pacemakerd"])
+    monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "pacemakerd"])
     with pytest.raises(InstallError, match="corosync, pacemakerd still run here"):
-        names.place(root)
+        command_links.place(root)
     assert state(root) == before
 
 
 def test_corosync_may_run_and_has_its_tools_where_it_is_the_engine(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tool = Path("/usr/sbin/corosync-cfgtool")
-    monkeypatch.setattr(names, "programs", lambda: {path: OURS / path.name for path in (TAKEN, tool)})
-    names.below(root, tool).write_text("real")
-    assert names.place(root) == [tool, TAKEN]
-    monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "corosync-qdevic"])
-    assert names.place(root, keeps_corosync=True) == [TAKEN]
+    monkeypatch.setattr(command_links, "programs", lambda: {path: OURS / path.name for path in (TAKEN, tool)})
+    command_links.below(root, tool).write_text("real")
+    assert command_links.place(root) == [tool, TAKEN]
+    monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "corosync-qdevic"])
+    assert command_links.place(root, keeps_corosync=True) == [TAKEN]
     assert state(root)["usr/sbin/corosync-cfgtool"] == "real"
     assert "corosync" not in state(root)["diverted"]
-    monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "pacemakerd"])
+    monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "pacemakerd"])
     with pytest.raises(InstallError, match=r"^pacemakerd still runs here"):
-        names.place(root, keeps_corosync=True)
+        command_links.place(root, keeps_corosync=True)
 
 
 def test_without_dpkg_only_free_names_can_be_ours(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shutil, "which", lambda _program: None)
     with pytest.raises(InstallError, match="/usr/sbin/crm_mon belongs to another package"):
-        names.place(root)
+        command_links.place(root)
     (root / "usr/sbin/crm_mon").unlink()
-    assert names.place(root) == []
-    names.restore_originals(root)
+    assert command_links.place(root) == []
+    command_links.restore_originals(root)
     assert not list((root / "usr/sbin").iterdir())

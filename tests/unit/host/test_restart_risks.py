@@ -10,7 +10,7 @@ from crmsh.levels.framework import CommandError
 from heartbeat import command
 from heartbeat.file_changes import RingNow
 from host.restarting.risks import ClusterFacts, restart_risks
-from manage.drill.votes import Votes
+from manage.drill.quorum import Votes
 from tests.unit.heartbeat.test_alike import NODES, member
 from tests.unit.heartbeat.test_reload_guard import OLD, REPLACED, with_keys
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from host.placing import stand_ins
+from host.install import compatibility_units
 
 pytestmark = pytest.mark.skipif(shutil.which("systemctl") is None, reason="there is no systemctl")
 
@@ -37,16 +37,16 @@ def state(root: Path) -> dict[str, str]:
 
 def test_they_are_ours_and_then_as_before(root: Path) -> None:
     before = state(root)
-    stand_ins.place(root)
-    stand_ins.place(root)
+    compatibility_units.place(root)
+    compatibility_units.place(root)
     placed = state(root)
     assert "heartbeat.service" in placed["etc/systemd/system/pacemaker.service"]
     assert "etc/systemd/system/multi-user.target.wants/pacemaker.service" not in placed, "nobody has enabled our node"
-    assert stand_ins.are_placed(root)
-    stand_ins.restore_originals(root)
+    assert compatibility_units.are_placed(root)
+    compatibility_units.restore_originals(root)
     assert state(root) == before
-    assert not stand_ins.are_placed(root)
-    stand_ins.restore_originals(root)
+    assert not compatibility_units.are_placed(root)
+    compatibility_units.restore_originals(root)
     assert state(root) == before
 
 
@@ -54,27 +54,27 @@ def test_corosync_keeps_its_unit_where_it_is_the_engine(root: Path) -> None:
     own = root / "etc/systemd/system/corosync.service"
     own.write_text("[Service]\nExecStart=/usr/sbin/corosync -f\n")
     before = state(root)
-    stand_ins.place(root)
+    compatibility_units.place(root)
     on_heartbeat = state(root)
-    stand_ins.place(root, keeps_corosync=True)
-    assert stand_ins.keep_corosync(root)
-    assert stand_ins.installed_units(root) == ("pacemaker.service",)
+    compatibility_units.place(root, keeps_corosync=True)
+    assert compatibility_units.keep_corosync(root)
+    assert compatibility_units.installed_units(root) == ("pacemaker.service",)
     assert own.read_text() == before["etc/systemd/system/corosync.service"]
     assert not own.with_name("corosync.service.d").exists()
     of_node = "".join(text for name, text in state(root).items() if "heartbeat.service.d" in name)
     assert "Requires=corosync.service" in of_node
     assert "Upholds=pacemaker.service\n" in of_node, "nothing brings a Corosync back that has died"
-    stand_ins.place(root)
+    compatibility_units.place(root)
     assert state(root) == on_heartbeat
-    stand_ins.place(root, keeps_corosync=True)
-    stand_ins.restore_originals(root)
+    compatibility_units.place(root, keeps_corosync=True)
+    compatibility_units.restore_originals(root)
     assert state(root) == before
 
 
 def test_what_an_administrator_has_written_comes_back(root: Path) -> None:
     own = root / "etc/systemd/system/pacemaker.service"
     own.write_text(THEIRS + "# with more memory\n")
-    stand_ins.place(root)
+    compatibility_units.place(root)
     assert own.read_text() != THEIRS
-    stand_ins.restore_originals(root)
+    compatibility_units.restore_originals(root)
     assert own.read_text() == THEIRS + "# with more memory\n"

@@ -9,11 +9,11 @@ import pytest
 
 from cib.configuration import MachineAddress
 from host.health import remote_ports, service_disks
-from host.health.surroundings import from_machine
+from host.health.node_inspection import from_machine
 from lrmd.messages import AgentName, Operation
-from manage.ground.remedy import advise
+from manage.common.remedy import advise
 from manage.status.finding import WRONG, Finding
-from ocf.mounts import parse_mountinfo
+from ocf.lib.mounts import parse_mountinfo
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_closed_port_of_a_remote_node():
 @pytest.mark.parametrize("answers", [True, False])
 def test_firewall_is_suspected_only_if_the_node_answers_ping(answers, monkeypatch):
     monkeypatch.setattr(socket, "create_connection", Mock(side_effect=TimeoutError))
-    monkeypatch.setattr("ocf.icmp.ping_targets", Mock(return_value={0} if answers else set()))
+    monkeypatch.setattr("ocf.lib.icmp.ping_targets", Mock(return_value={0} if answers else set()))
     assert (remote_ports.about_port("r1", MachineAddress("127.0.0.1", 3121)) is not None) is answers
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from heartbeat.by_systemd import Unit
-from host.placing.unit_ends import COROSYNC, PACEMAKER, action_for_node, unit_to_stop
+from heartbeat.systemd_unit import Unit
+from host.install.unit_stop_hooks import COROSYNC, PACEMAKER, action_for_node, unit_to_stop
 
 ORDERED_BY = 400
 

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from host.placing.machine import remove_unused
+from host.install.system_setup import remove_unused
 
 
 def test_a_version_stays_as_long_as_a_process_uses_it(tmp_path: Path) -> None:

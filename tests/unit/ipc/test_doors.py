@@ -8,9 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from ipc import unix
-from ipc.credentials import Credentials, classify_client, peer_credentials
-from ipc.permissions import (
+from ipc.access.peer_credentials import Credentials, classify_client, peer_credentials
+from ipc.access.permission_table import (
     ACCESS_POINT_OF,
     AccessPoint,
     ClientCategory,
@@ -21,6 +20,7 @@ from ipc.permissions import (
     may_enter,
     right,
 )
+from ipc.transport import unix_sockets
 
 PAGE = Path(__file__).parents[3] / "docs/user/security.md"
 HACLIENT = 105
@@ -103,9 +103,9 @@ def test_the_kernel_tells_user_and_groups() -> None:
 @pytest.mark.parametrize("mask", [0o000, 0o077])
 def test_a_socket_is_open_to_those_who_may_do_something_there_whatever_the_umask(tmp_path: Path, mask: int) -> None:
     async def body() -> int:
-        async def nobody_comes(_: unix.Connection) -> None: ...
+        async def nobody_comes(_: unix_sockets.Connection) -> None: ...
 
-        server = await unix.serve(tmp_path / "lrmd.socket", nobody_comes)
+        server = await unix_sockets.serve(tmp_path / "lrmd.socket", nobody_comes)
         server.close()
         return (tmp_path / "lrmd.socket").stat().st_mode & 0o777
 
@@ -137,11 +137,11 @@ def test_a_door_that_is_closed_waits_for_nobody_and_keeps_its_name(tmp_path):
             inside.set()
             connection.send(await connection.receive())
 
-        async with await unix.serve(tmp_path / "lrmd.socket", stays):
-            client = await unix.connect(tmp_path / "lrmd.socket")
+        async with await unix_sockets.serve(tmp_path / "lrmd.socket", stays):
+            client = await unix_sockets.connect(tmp_path / "lrmd.socket")
             await inside.wait()
         with pytest.raises(ConnectionRefusedError):
-            await unix.connect(tmp_path / "lrmd.socket")
+            await unix_sockets.connect(tmp_path / "lrmd.socket")
         client.send(b"still here")
         assert await client.receive() == b"still here"
         client.close()

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ipc.modes import confine, make_directory, open_to_others, private
+from ipc.files.permissions import confine, make_directory, open_to_others, private
 
 
 @pytest.fixture(params=[0o000, 0o022, 0o077])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ipc.note import Note, render
+from ipc.log.record import Note, render
 from manage.history.log_entry import read_entry
 
 

@@ -8,7 +8,7 @@ from importlib import import_module
 import pytest
 
 from bench.generated import cluster
-from ipc.on_demand import on_demand
+from ipc.lazy_import import on_demand
 from tests.run import CODE, ROOT
 
 USERS = [
@@ -23,7 +23,7 @@ USERS = [
 def test_a_module_is_loaded_by_the_first_call(tmp_path, monkeypatch):
     (tmp_path / "put_off.py").write_text("def add(one, other):\n    return one + other\n")
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr("ipc.on_demand._put_off", set())
+    monkeypatch.setattr("ipc.lazy_import._put_off", set())
     add = on_demand("put_off").add
     assert "put_off" not in sys.modules
     assert add(1, other=2) == 3

@@ -9,7 +9,7 @@ import pytest
 
 ROOT = Path(__file__).parents[3]
 PROGRAM = """
-from ipc.rights import become_user
+from ipc.access.drop_privileges import become_user
 become_user(12345, 23456, [34567, 45678])
 print(open("/proc/self/status").read())
 try:

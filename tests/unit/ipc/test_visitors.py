@@ -7,11 +7,11 @@ from typing import cast
 
 import pytest
 
-from ipc import unix
-from ipc.credentials import Credentials
-from ipc.frames import encode_frame
-from ipc.note import Note
-from ipc.unprivileged_clients import ALL_MAX, EACH_MAX, LINES_MAX, QUESTION_BYTES_MAX, UnprivilegedClients
+from ipc.access.peer_credentials import Credentials
+from ipc.log.record import Note
+from ipc.transport import unix_sockets
+from ipc.transport.client_limits import ALL_MAX, EACH_MAX, LINES_MAX, QUESTION_BYTES_MAX, UnprivilegedClients
+from ipc.transport.framing import encode_frame
 
 
 class Visit:
@@ -25,8 +25,8 @@ class Visit:
         self.frame_bytes = frame_bytes
 
 
-def visits(uid: int, count: int) -> Iterator[unix.Connection]:
-    return (cast(unix.Connection, Visit(uid)) for _ in range(count))
+def visits(uid: int, count: int) -> Iterator[unix_sockets.Connection]:
+    return (cast(unix_sockets.Connection, Visit(uid)) for _ in range(count))
 
 
 def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_come_in() -> None:
@@ -60,11 +60,11 @@ def test_a_question_may_be_so_long_and_no_longer(tmp_path: Path, length: int, ta
     async def body() -> bytes | None:
         got: asyncio.Future[bytes | None] = asyncio.get_running_loop().create_future()
 
-        async def listen(connection: unix.Connection) -> None:
+        async def listen(connection: unix_sockets.Connection) -> None:
             assert not UnprivilegedClients(lambda _: None).admit(connection)
             got.set_result(await connection.receive())
 
-        server = await unix.serve(tmp_path / "lrmd.socket", listen)
+        server = await unix_sockets.serve(tmp_path / "lrmd.socket", listen)
         _, writer = await asyncio.open_unix_connection(str(tmp_path / "lrmd.socket"))
         writer.write(encode_frame(bytes(length)))
         payload = await asyncio.wait_for(got, 60)

@@ -7,7 +7,7 @@ import pytest
 
 from crmd.client import Client, WatchEvent
 from crmd.messages import CibChanged, CibContent, ClusterState
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lab.observer import Observer
 
 STATE = ClusterState(1, "n1", "n1", "S_IDLE", 1, ("n1",), True, "majority", True, (0, 1, 0), idle=True)

@@ -4,10 +4,10 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import ViewState
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from lrmd.events import (
     AgentExited,
     ClearNote,

@@ -12,9 +12,9 @@ from typing import TypeVar
 
 import msgspec
 
-from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.supervision import Attach, ChildToSupervisor, ExecutorState, SupervisorToChild, ViewState
+from ipc.transport import unix_sockets
 from lrmd.client import ExecutorClient
 from lrmd.messages import (
     Acknowledge,
@@ -74,8 +74,8 @@ class ExecutorProcess:
         self._command = [*prefix, sys.executable, "-m", "lrmd"]
         self._extra = environ or {}
         self.heard: list[ChildToSupervisor] = []
-        self._supervisor: unix.Connection | None = None
-        self._server: unix.Listener | None = None
+        self._supervisor: unix_sockets.Connection | None = None
+        self._server: unix_sockets.Listener | None = None
         self._process: subprocess.Popen[bytes] | None = None
         self._client: ExecutorClient | None = None
         self._events: AsyncIterator[ExecutorToController] | None = None
@@ -98,7 +98,7 @@ class ExecutorProcess:
 
     async def supervise(self) -> None:
         """Listen as the messaging layer does."""
-        self._server = await unix.serve(self.directories.heartbeat_socket, self._serve)
+        self._server = await unix_sockets.serve(self.directories.heartbeat_socket, self._serve)
 
     async def supervisor_dies(self) -> None:
         """The messaging layer is gone."""
@@ -232,7 +232,7 @@ class ExecutorProcess:
             self._server.close()
         await asyncio.sleep(0)
 
-    async def _serve(self, connection: unix.Connection) -> None:
+    async def _serve(self, connection: unix_sockets.Connection) -> None:
         self._supervisor = connection
         while (payload := await connection.receive()) is not None:
             message = _decoder.decode(payload)

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from lrmd.agent_traits import InvalidMetadata, ParsedMetadata, describe
+from lrmd.agent_metadata import InvalidMetadata, ParsedMetadata, describe
 from lrmd.classes.agent_class import Launch
 from lrmd.messages import AgentName, AgentTraits
-from lrmd.traits_cache import MetadataCache, is_metadata_run
+from lrmd.metadata_cache import MetadataCache, is_metadata_run
 
 AGENT = AgentName("ocf", "test", "Agent")
 

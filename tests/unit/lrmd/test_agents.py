@@ -5,16 +5,16 @@ from pathlib import Path
 import pytest
 
 from cib.values.parameter_digests import FEATURE_SET
-from ipc.directories import NodeDirectories
-from ipc.secret_files import MARK, NoSecret, secret_path
+from ipc.access.secret_files import MARK, NoSecret, secret_path
+from ipc.files.node_directories import NodeDirectories
 from lrmd.agent_environment import base_environment, device_input, exit_reason, ocf_environment, positional_arguments
+from lrmd.agent_finder import AgentFinder, SecretMissing
 from lrmd.agent_path import provide_commands
-from lrmd.agents import AgentFinder, SecretMissing
-from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.lsb import metadata, read_header
+from lrmd.exit_code_mapping import to_ocf
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
-from stonith.metadata import parse_metadata
+from stonith.agent_metadata import parse_metadata
 from tests.unit.lrmd.process import directories_below, script
 
 HEADER = """\

@@ -2,7 +2,7 @@
 
 import msgspec
 
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import StopEverything
 from lrmd.events import SavedResource, StartParameters
 from lrmd.messages import AgentName, Forget

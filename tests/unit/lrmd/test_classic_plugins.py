@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
-from lrmd.classes.classic_plugins import DIRECTORY, ClassicPlugins
+from lrmd.classes.legacy_stonith_plugins import DIRECTORY, ClassicPlugins
 from lrmd.messages import AgentName, OcfExit, Operation
 from manage.agents.metadata import agent_types
-from stonith.metadata import parse_metadata
+from stonith.agent_metadata import parse_metadata
 
 INSTALLED = pytest.mark.skipif(not shutil.which("stonith"), reason="cluster-glue is missing")
 

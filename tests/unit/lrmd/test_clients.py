@@ -6,14 +6,14 @@ from typing import cast
 
 import pytest
 
-from ipc.credentials import Credentials
-from ipc.directories import NodeDirectories
-from ipc.note import Note
-from ipc.permissions import ClientCategory
-from ipc.unix import Connection
+from ipc.access.peer_credentials import Credentials
+from ipc.access.permission_table import ClientCategory
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.transport.unix_sockets import Connection
+from lrmd.agent_finder import AgentFinder
 from lrmd.agent_queries import OPEN_MAX, ToolQueries, ToolRun
-from lrmd.agents import AgentFinder
-from lrmd.clients import ExecutorClients
+from lrmd.client_connections import ExecutorClients
 from lrmd.messages import (
     AgentName,
     Agents,

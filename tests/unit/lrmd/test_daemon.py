@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from ipc import unix
 from ipc.supervision import Attach, ExecutorState, StopEverything
+from ipc.transport import unix_sockets
 from lrmd.agent_processes import OUTPUT_BYTES
 from lrmd.messages import (
     AgentName,
@@ -477,7 +477,7 @@ def test_tools_may_ask_for_agents_and_meta_data_but_not_order(tmp_path: Path) ->
 def test_a_frame_that_is_no_message_ends_the_connection_and_nothing_else(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
-            stranger = await unix.connect(node.directories.lrmd_socket)
+            stranger = await unix_sockets.connect(node.directories.lrmd_socket)
             stranger.send(b"\xc1nonsense")
             assert await stranger.receive() is None
             stranger.close()

@@ -8,7 +8,7 @@ import pytest
 from cib.document import Document
 from cib.requests import Request
 from crmd.serving.masked_cib import MaskedCib
-from ipc.secret_files import MARK
+from ipc.access.secret_files import MARK
 from lrmd import service_log
 from lrmd.error_lines import WITHHELD, error_lines, has_failed
 from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentName, AgentTraits, Operation

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from ipc.note import Note
+from ipc.log.record import Note
 from lrmd.events import AgentNotRun, AgentsFound, CrmdConnected, CrmdGone, FindAgents
 from lrmd.messages import (
     Accepted,

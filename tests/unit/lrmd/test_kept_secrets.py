@@ -5,7 +5,7 @@ import stat
 from collections.abc import Coroutine
 from pathlib import Path
 
-from ipc.secret_files import MARK
+from ipc.access.secret_files import MARK
 from lrmd.messages import AgentName, Finished
 from tests.unit.lrmd.process import ExecutorProcess, ocf_agent
 

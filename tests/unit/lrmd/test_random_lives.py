@@ -10,8 +10,8 @@ import random
 import pytest
 
 from ipc.supervision import ViewState
+from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired
-from ipc.units import Milliseconds
 from lrmd.events import (
     AgentExited,
     CrmdConnected,

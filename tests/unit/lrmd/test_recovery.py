@@ -1,6 +1,6 @@
 """An executor that dies: what its successor finds, waits for, reports and goes on with."""
 
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.supervision import ViewState
 from lrmd.events import CrmdConnected, LeftoverGone, SavedResource, SupervisorConnected, ViewChanged
 from lrmd.messages import Acknowledge, AgentName, Finished, Hello, OcfExit, OperationStatus, ResourceTable, RunOnce

@@ -4,9 +4,9 @@ import os
 import subprocess
 from pathlib import Path
 
-from ipc.directories import NodeDirectories
-from ipc.note import Note
-from ipc.units import Milliseconds
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from lrmd.events import NoteOperation, SavedHead
 from lrmd.run_directory import RunDirectory, process_start_time
 from tests.unit.lrmd.node import STAMP, Node, operation

@@ -4,16 +4,16 @@ from pathlib import Path
 
 import pytest
 
-from crmd.classic.files import status_reader_of
-from lrmd.agent_traits import describe
-from lrmd.agents import AgentFinder
-from lrmd.classes import handover, lsb
+from crmd.classic_import.files import status_reader_of
+from lrmd.agent_finder import AgentFinder
+from lrmd.agent_metadata import describe
+from lrmd.classes import lsb, systemd_redirect
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.systemd import unit_name
 from lrmd.messages import AgentName, OcfExit, Operation
+from lrmd.python_agent_process import program
 from lrmd.systemd import drop_in, init_script, operation
 from lrmd.systemd.states import ScriptStatus, UnitState, monitored, parts_monitored, parts_started, started, stopped
-from lrmd.warm_process import program
 from ocf.agent import Exit
 from tests.unit.lrmd.process import directories_below, script
 
@@ -154,8 +154,8 @@ def init_d(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Of a node with a bus, and with a library that hands services to systemd."""
     (tmp_path / "bus").touch()
     monkeypatch.setattr(lsb, "BUS", tmp_path / "bus")
-    monkeypatch.setattr(handover, "INIT_D", (tmp_path / "init.d",))
-    monkeypatch.setattr(handover, "LIBRARIES", (handover.LIBRARIES[0]._replace(file=tmp_path),))
+    monkeypatch.setattr(systemd_redirect, "INIT_D", (tmp_path / "init.d",))
+    monkeypatch.setattr(systemd_redirect, "LIBRARIES", (systemd_redirect.LIBRARIES[0]._replace(file=tmp_path),))
     return tmp_path / "init.d"
 
 

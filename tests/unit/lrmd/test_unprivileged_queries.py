@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ipc.credentials import Credentials
+from ipc.access.peer_credentials import Credentials
 from lrmd.agent_environment import ocf_environment
 from lrmd.agent_processes import AgentProcesses, ProcessEnd
 from lrmd.classes.agent_class import Launch

@@ -2,7 +2,7 @@
 
 import pytest
 
-from manage.actions.asking_devices import FencingTest, slow_device_warnings
+from manage.actions.fence_device_checks import FencingTest, slow_device_warnings
 from manage.configuration.working_copy import WorkingCopy
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import DEVICE, cib

@@ -9,18 +9,18 @@ import pytest
 from msgspec.structs import replace
 
 from cib.document import Document
-from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident, Outage, Step
+from crmd.incidents.storage import NodeIncidents
 from manage.drill.forecast import Fate, Loss
-from manage.drill.real import clients, conduct, report
-from manage.drill.real.course import SETTLE_MS, SYNC_MS, Act, DrillStateMachine
-from manage.drill.real.machine import RejoinPlan
-from manage.drill.real.readiness import Readiness
-from manage.drill.real.replication_watch import ReplicationWatch
+from manage.drill.live import client_probes, report, runner
+from manage.drill.live.node_control import RejoinPlan
+from manage.drill.live.preflight import Readiness
+from manage.drill.live.replication_watch import ReplicationWatch
+from manage.drill.live.state_machine import SETTLE_MS, SYNC_MS, Act, DrillStateMachine
 from manage.replication.replicas import Replica, Sync
 from manage.status.model import FencingState, FencingView
-from pengine.causes.occurrence import Code, Occurrence
-from pengine.explain.service_values import Service, ServicePart
+from pengine.causes.incident_events import Code, Occurrence
+from pengine.explain.service_types import Service, ServicePart
 from tests.unit.crmd.stack import cib
 from tests.unit.manage.test_real_drill import GONE, HERE, MARK, THERE, play
 from tests.unit.manage.test_replication import FIRST, SECOND
@@ -33,7 +33,7 @@ OUTAGE = Incident(["n2"], [Step(1500, "drill")], [Outage("a", -30_000, 2000, 300
 def plan(*fates, mark=MARK):
     service = Service("a", "runs", True, "", ("a",), (ServicePart("a", ("n1",), False, True, 0),))
     ready = Readiness(Loss("node", (), "well", fates), (service,), (), (), ())
-    return report.Plan(mark, "", "", ready, RejoinPlan(""), clients.ProbePlan((), {}), ())
+    return report.Plan(mark, "", "", ready, RejoinPlan(""), client_probes.ProbePlan((), {}), ())
 
 
 def moved(planned, incidents, answers=(), there=THERE):
@@ -109,8 +109,8 @@ def test_a_replica_on_another_host_is_a_deviation():
 
 
 def test_the_report_gives_one_duration_for_an_outage():
-    answers = clients.ProbeResults(
-        clients.ClientProbe("a", "192.0.2.1", 80), 0, 9, [Outage("a", 1900, 2000, 3500, 3600)]
+    answers = client_probes.ProbeResults(
+        client_probes.ClientProbe("a", "192.0.2.1", 80), 0, 9, [Outage("a", 1900, 2000, 3500, 3600)]
     )
     text = "\n".join(report.lines(moved(plan(MOVES), [OUTAGE], [answers])))
     assert text.count("1.5 to 1.7 s") == text.count(" to ") == 2
@@ -118,8 +118,8 @@ def test_the_report_gives_one_duration_for_an_outage():
 
 @pytest.mark.parametrize(("alternatives", "back_at"), [(("192.0.2.2",), 3600), ((), 2200)])
 def test_an_open_port_does_not_hide_the_downtime_that_the_cluster_recorded(alternatives, back_at):
-    question = clients.ClientProbe("a", "192.0.2.1", 80, alternatives=alternatives)
-    answers = clients.ProbeResults(question, 0, 9, [Outage("a", 1900, back_at=back_at)])
+    question = client_probes.ClientProbe("a", "192.0.2.1", 80, alternatives=alternatives)
+    answers = client_probes.ProbeResults(question, 0, 9, [Outage("a", 1900, back_at=back_at)])
     assert "1.0 to 2.5 s" in "\n".join(report.lines(moved(plan(MOVES), [OUTAGE], [answers])))
 
 
@@ -129,14 +129,14 @@ def test_incidents_dated_in_the_future_by_a_wrong_clock_are_not_the_drills(monke
     backend.client().fence_history.return_value = ()
     accounts = (NodeIncidents(0, found) for found in ([earlier], [earlier, own]))
     backend.client().incidents.side_effect = [zlib.compress(msgspec.json.encode(each)) for each in accounts]
-    monkeypatch.setattr(conduct, "LiveBackend", lambda _: backend)
+    monkeypatch.setattr(runner, "LiveBackend", lambda _: backend)
     for name in ("_follow", "_say_alive"):
-        monkeypatch.setattr(conduct.Drill, name, lambda *_: None)
-    assert [each.at for each in conduct.Drill(plan(), print).run().incident_steps] == [own.began]
+        monkeypatch.setattr(runner.Drill, name, lambda *_: None)
+    assert [each.at for each in runner.Drill(plan(), print).run().incident_steps] == [own.began]
 
 
 def test_a_bundle_answers_while_any_replica_does():
     with socket.create_server(("127.0.0.1", 0)) as server:
-        question = clients.ClientProbe("shop", "127.0.0.2", server.getsockname()[1], alternatives=("127.0.0.1",))
-        assert clients.run_probe(question) == ""
-        assert clients.run_probe(replace(question, alternatives=("127.0.0.3",))) == "connection refused"
+        question = client_probes.ClientProbe("shop", "127.0.0.2", server.getsockname()[1], alternatives=("127.0.0.1",))
+        assert client_probes.run_probe(question) == ""
+        assert client_probes.run_probe(replace(question, alternatives=("127.0.0.3",))) == "connection refused"

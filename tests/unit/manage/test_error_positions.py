@@ -2,8 +2,8 @@
 
 import pytest
 
+from manage.common.language_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
 
 EMPTY = b"""<cib validate-with="pacemaker-3.9"><configuration>
 <crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"""

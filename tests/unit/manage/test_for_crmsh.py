@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from manage.ground.options import FOLLOWED_RELEASE
-from manage.report.for_crmsh import adapt
+from manage.common.option_parser import FOLLOWED_RELEASE
+from manage.report.crmsh_format import adapt
 
 
 @pytest.mark.parametrize("pair", ['id="v" name="dc-version" value="{}"', 'value="{}" name="dc-version" id="v"'])

@@ -8,19 +8,19 @@ from pathlib import Path
 
 import pytest
 
-from crmd.asker import Requester
 from crmd.messages import Done, Failed
+from crmd.requester import Requester
 from crmd.serving.audit import RequestSummary, ended
 from ipc.exit_codes import NO_PERMISSION
-from ipc.note import Note, render
-from manage.history.kept_file import StoredFile, stored_file_at
+from ipc.log.record import Note, render
 from manage.history.log_entry import LogEntry, read_entry
 from manage.history.log_files import with_rotated
 from manage.history.log_window import read_window
-from manage.history.narration import build_timeline
+from manage.history.stored_file import StoredFile, stored_file_at
 from manage.history.timeline import Happening, merge_timelines
-from manage.history.transition_words import TransitionActions
-from pengine.local_zone import local_zone
+from manage.history.timeline_builder import build_timeline
+from manage.history.transition_summary import TransitionActions
+from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN
 
 UTC = local_zone("UTC")

@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 
 from manage.configuration.plan import inactive_reasons_of
+from manage.status.controller_status import ControllerStatus
 from manage.status.finding import REMEMBERED_S, WELL, WRONG, Finding
 from manage.status.health import findings
-from manage.status.live_parts import ControllerStatus
 from manage.status.model import FencingView
-from manage.status.not_running import names_to_explain
 from manage.status.reader import read_status
+from manage.status.stopped_resources import names_to_explain
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 

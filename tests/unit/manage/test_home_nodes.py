@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from manage.actions.editing import ActionError
-from manage.actions.home_nodes import Share, give_away, held, take_over
+from manage.actions.heartbeat_takeover import Share, give_away, held, take_over
 from manage.configuration.working_copy import WorkingCopy
 
 

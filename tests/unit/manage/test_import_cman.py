@@ -13,9 +13,9 @@ from cib.configuration import fencing_devices, fencing_topology
 from cib.tree.xml import to_line
 from manage.configuration.plan import destinations_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.importing.formats import propose
-from manage.importing.placing import apply_proposal
-from manage.importing.proposal import NotImported, Source, format_preview_notes
+from manage.importers.apply import apply_proposal
+from manage.importers.formats import propose
+from manage.importers.proposal import NotImported, Source, format_preview_notes
 from tests.manual import block
 from tests.unit.crmsh.shell import run
 from tests.unit.crmsh.simulated import new_lab
@@ -432,7 +432,7 @@ def test_former_names_of_the_plug(agent, name):
     ("known", "name"), [({"ipaddr"}, "ipaddr"), ({"ipaddr", "hostname"}, "hostname"), (set(), "hostname")]
 )
 def test_a_parameter_is_renamed_for_an_agent_that_knows_only_the_new_name(monkeypatch, known, name):
-    monkeypatch.setattr("manage.importing.cman.fencing._parameter_names", lambda _agent: known)
+    monkeypatch.setattr("manage.importers.cman.fencing._parameter_names", lambda _agent: known)
     assert with_device("fence_ilo", 'hostname="h"').devices() == {"fence-a": {name: "h", "pcmk_host_list": "n1"}}
 
 

@@ -11,10 +11,10 @@ from cib.configuration import resources
 from cib.document import Document
 from manage.configuration.plan import destinations_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.importing import placing
-from manage.importing.formats import propose
-from manage.importing.keepalived.lines import Reader
-from manage.importing.proposal import NotImported, Proposal, Requirement, Source, Verdict, format_preview_notes
+from manage.importers import apply
+from manage.importers.formats import propose
+from manage.importers.keepalived.preprocessor import Reader
+from manage.importers.proposal import NotImported, Proposal, Requirement, Source, Verdict, format_preview_notes
 from tests.unit.crmsh.shell import run
 
 
@@ -43,7 +43,7 @@ def imported(*texts: str | bytes, nodes=("n1", "n2")) -> tuple[Proposal, Working
     copy = WorkingCopy.from_bytes(cib(nodes).encode())
     files = [text.encode() if isinstance(text, str) else text for text in texts]
     proposal = propose([Source(f"{node}.conf", data) for node, data in zip(nodes, files, strict=False)], copy)
-    placing.apply_proposal(copy, proposal)
+    apply.apply_proposal(copy, proposal)
     return proposal, copy
 
 
@@ -286,7 +286,7 @@ def test_a_script_that_hands_over_by_stopping_keepalived_is_found_on_the_node(tm
     own = [
         Requirement("localhost", each.test, each.otherwise) for each in proposal.requirements if "a check" in each.test
     ]
-    assert ["stops or starts keepalived" in text for text in placing.unmet_requirements(own)] == [True] * stops
+    assert ["stops or starts keepalived" in text for text in apply.unmet_requirements(own)] == [True] * stops
 
 
 CALLERS = {
@@ -303,7 +303,7 @@ def test_whatever_calls_a_script_that_ends_keepalived_it_is_found(tmp_path, call
     (tmp_path / "down.sh").write_text("pkill keepalived\n")
     proposal, _ = imported(CALLERS[caller](f"/bin/sh {tmp_path}/down.sh"))
     own = {Requirement("localhost", each.test, each.otherwise) for each in proposal.requirements if ".sh" in each.test}
-    assert ["down.sh stops or starts keepalived" in text for text in placing.unmet_requirements(list(own))] == [True]
+    assert ["down.sh stops or starts keepalived" in text for text in apply.unmet_requirements(list(own))] == [True]
     with pytest.raises(NotImported, match=r"n1.conf:\d+: this command stops or starts keepalived"):
         imported(CALLERS[caller]("/bin/sh -c 'pidof nginx || systemctl stop keepalived'"))
 
@@ -470,7 +470,7 @@ def test_preferences_are_counted_by_family_and_with_those_of_static_rules():
 def test_a_program_is_looked_for_in_the_path_even_where_the_shell_has_its_own(command, lacks):
     wanted = imported(CALLERS["check"](command))[0].requirements
     own = {Requirement("localhost", each.test, each.otherwise) for each in wanted if "no program" in each.otherwise}
-    assert len(placing.unmet_requirements(list(own))) == lacks
+    assert len(apply.unmet_requirements(list(own))) == lacks
 
 
 def test_no_other_check_is_lost_for_the_word_keepalived_in_it():
@@ -580,7 +580,7 @@ def test_what_cannot_be_taken_is_refused_with_its_place(texts, cause):
 
 
 def test_a_sequence_without_end_is_refused(monkeypatch):
-    monkeypatch.setattr("manage.importing.keepalived.lines.LINES_MAX", 1000)
+    monkeypatch.setattr("manage.importers.keepalived.preprocessor.LINES_MAX", 1000)
     with pytest.raises(NotImported, match="more than 1000 lines"):
         lines("~SEQ(A, 999999999) ~SEQ(B, 999999999) x")
 

@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from cib.tree.xml import to_line
+from manage.common.language_errors import LanguageError
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.language.grammar_tables import load_tables
+from manage.language.lalr_parser import Parser
 from manage.language.parse import expectation, parse_line
-from manage.language.parser import Parser
-from manage.language.translation import write
-from manage.language.words import UnbalancedQuote, quote, split_words
+from manage.language.parser_table_cache import load_tables
+from manage.language.word_splitting import UnbalancedQuote, quote, split_words
+from manage.language.xml_conversion import write
 from tests.unit.crmsh.samples import EMPTY
 
 ROUND_TRIP = (

@@ -1,8 +1,8 @@
 """What is below the shell and the tools can be used by a program that is neither, such as a web console.
 
 So it takes nothing from the process that a caller could not give otherwise: no arguments, no environment, no standard
-streams. What is the same for a whole process is asked of those who know it: its time zone (`pengine.local_zone`), the
-node's directories and limits (`ipc`).
+streams. What is the same for a whole process is asked of those who know it: its time zone (`pengine.local_timezone`),
+the node's directories and limits (`ipc`).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ BUILT_IN = {"print", "input", "exit", "quit"}
 GIVEN_ON = {
     "manage/drill/random_drill.py: os.environ",
     "manage/agents/agent_process.py: os.environ",
-    "host/joining/remote_service.py: os.environ",
+    "host/joining/remoted_control.py: os.environ",
 }
 """A program that is started inherits the environment; nothing else of ours reads these."""
 

@@ -5,10 +5,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from manage.ground.failure import Failure
-from manage.history.kept_file import stored_file_at
+from manage.common.failure import Failure
 from manage.history.log_files import entries_between
 from manage.history.log_window import last_written, read_window
+from manage.history.stored_file import stored_file_at
 
 START, COUNT = 1_700_000_000, 4000
 LINES = [

@@ -8,12 +8,12 @@ import pytest
 
 from cib.catalogue.setting import Setting
 from console.drafts.fields import field_of
-from manage.comparison import configuration_text
 from manage.configuration.as_json import json_of
 from manage.configuration.show import text_of, xml_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import MASK, PATTERNS, shown
 from manage.report.masking import Masking
+from manage.text_diff import configuration_text
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

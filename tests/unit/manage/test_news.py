@@ -6,8 +6,8 @@ import pytest
 
 from cib.document import Document
 from cib.patchset import diff
-from manage.status.news import News
-from manage.status.recent_news import LASTS_S, RecentEvents
+from manage.status.patch_events import News
+from manage.status.recent_events import LASTS_S, RecentEvents
 from tests.unit.console.clusters import SICK, WELL
 
 WEB = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"'

@@ -12,18 +12,18 @@ from cib.errors import CibError
 from cib.settings import set_node_attribute
 from cib.status import set_transient_attribute
 from crmd import drill_mark
-from crmd.dc.drill_watch import DrillObservation, DrillWatch, Undo
+from crmd.dc.abandoned_drills import DrillObservation, DrillWatch, Undo
 from crmd.drill_mark import RETURN_MS, SILENCE_MS, DrillMark
 from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import ABILITIES
-from manage.actions.asking_devices import FencingTest
+from manage.actions.fence_device_checks import FencingTest
 from manage.drill.evidence import Evidence
-from manage.drill.real import clients, report
-from manage.drill.real.course import PATIENCE_MS, SETTLE_MS, Act, DrillStateMachine, Observation
-from manage.drill.real.machine import RejoinPlan
-from manage.drill.real.readiness import is_recent, readiness, unsupported
-from manage.drill.votes import Votes
-from pengine.explain.service_values import Service, ServicePart
+from manage.drill.live import client_probes, report
+from manage.drill.live.node_control import RejoinPlan
+from manage.drill.live.preflight import is_recent, readiness, unsupported
+from manage.drill.live.state_machine import PATIENCE_MS, SETTLE_MS, Act, DrillStateMachine, Observation
+from manage.drill.quorum import Votes
+from pengine.explain.service_types import Service, ServicePart
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
@@ -164,7 +164,7 @@ def test_a_move_goes_out_and_back_and_is_reported_beside_what_was_foretold(docum
     assert acts == [[Act.HOLD], [], [Act.RELEASE], [], [Act.ERASE], []]
     assert (course.is_over, course.is_undone, course.troubles) == (True, True, [])
     ready = readiness(document, STATE, Evidence(), GOOD, MARK)
-    plan = report.Plan(MARK, "shop", "0.1.2", ready, RejoinPlan(""), clients.ProbePlan((), {"a": "why"}), ())
+    plan = report.Plan(MARK, "shop", "0.1.2", ready, RejoinPlan(""), client_probes.ProbePlan((), {"a": "why"}), ())
     text = "\n".join(report.lines(report.report(plan, course, [], [], "", 9000)))
     assert text.startswith("Drill --move n1: passed, but not as foretold\n  a came up on n3, not on n2\n")
     assert "Not asked as a client does:\n  a: why" in text
@@ -247,7 +247,7 @@ def test_what_is_asked_follows_from_parameters_and_the_rest_is_named():
         Service(each[0], "runs", True, "", each, tuple(ServicePart(name, (), False, True, 0) for name in each))
         for each in made
     ]
-    found = clients.plan_probes(Document.from_bytes(configured.encode()), services, ["mail=swaks", "A=b true"])
+    found = client_probes.plan_probes(Document.from_bytes(configured.encode()), services, ["mail=swaks", "A=b true"])
     assert [(each.service, each.text) for each in found.asked] == [
         ("mail", "swaks"),
         ("", "A=b true"),
@@ -261,16 +261,20 @@ def test_what_is_asked_follows_from_parameters_and_the_rest_is_named():
 def test_what_does_not_answer_before_is_not_asked():
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        good, bad = (clients.ClientProbe(name, *each.getsockname()) for name, each in (("a", server), ("b", closed)))
-        left, wrong = clients.verify_probes(
-            clients.ProbePlan((good, bad, clients.ClientProbe("", command="exit 3")), {})
+        good, bad = (
+            client_probes.ClientProbe(name, *each.getsockname()) for name, each in (("a", server), ("b", closed))
         )
-    assert left == clients.ProbePlan((good,), {"b": f"{bad.text} did not answer before the drill (connection refused)"})
+        left, wrong = client_probes.verify_probes(
+            client_probes.ProbePlan((good, bad, client_probes.ClientProbe("", command="exit 3")), {})
+        )
+    assert left == client_probes.ProbePlan(
+        (good,), {"b": f"{bad.text} did not answer before the drill (connection refused)"}
+    )
     assert wrong == ["'exit 3' fails already (exit code 3)"]
 
 
 def test_a_gap_has_two_bounds():
-    answers = clients.ProbeResults(clients.ClientProbe("a", "192.0.2.1", 80), 0)
+    answers = client_probes.ProbeResults(client_probes.ClientProbe("a", "192.0.2.1", 80), 0)
     for began, ended, is_good in ((100, 110, True), (400, 500, False), (900, 950, False), (1200, 1210, True)):
         answers.record(began, ended, is_good=is_good)
     assert [each.bounds(0, 9999) for each in answers.gaps] == [(400, 1110)]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from cib.tree.xml import to_line
+from manage.common.language_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
 from tests.unit.crmsh.samples import TWO_NODES
 
 REFUSED = (

@@ -24,7 +24,7 @@ PRIMARY = RedisState("master", history="one", offset=100)
 FOLLOWING = replace(PRIMARY, role="slave", is_linked=True)
 FIRST = Instance(resource="db", agent="redis", node="b-0", host="n1", container="b-podman-0", is_promoted=True)
 SECOND = replace(FIRST, node="b-1", host="n2", is_promoted=False, attributes={"master-db": "1"})
-INSPECT = "manage.replication.readings.inspect_node"
+INSPECT = "manage.replication.collection.inspect_node"
 
 
 def cib(agent: str, parameters: dict[str, str], *, leader: str = "n1", noted: str = "") -> bytes:

@@ -11,7 +11,7 @@ from ipc import exit_codes
 from manage.actions.editing import ActionError
 from manage.actions.restarting import RestartProgress, RestartStep, restart
 from manage.backend import FileBackend
-from manage.ground.remedy import Remedy, remedy
+from manage.common.remedy import Remedy, remedy
 from tests.unit.crmsh.samples import TWO_NODES
 
 MAINTENANCE = '<nvpair id="m" name="maintenance-mode" value="true"/>'

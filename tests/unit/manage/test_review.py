@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from manage.configuration.before_commit import consequences, problems, stopped_by
+from manage.configuration.precommit_checks import consequences, problems, stopped_by
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.manage.test_restarting import Cluster

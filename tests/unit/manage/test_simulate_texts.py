@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from manage.simulation.text import status_lines
+from manage.simulation.text_output import status_lines
 from manage.status.reader import simulation_status
-from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.transition.graph_dot import graph_to_dot
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 from tests.transcripts.pengine.clusters import build
 
 

@@ -7,11 +7,11 @@ from hypothesis import strategies as st
 
 from cib.tree.xml import Element
 from cib.values.parameter_digests import operation_digest
-from manage.simulation.status_document import write_changes
-from pengine.document.state import ClusterState, HistoryEntry
+from manage.simulation.status_updates import write_changes
+from pengine.document.cluster_state import ClusterState, HistoryEntry
 from pengine.scheduler import decide
-from pengine.simulation.carry_out import OperationFailure, simulate
 from pengine.simulation.events import PseudoActionDone, ResourceActionDone, ResultOverridden
+from pengine.simulation.graph_execution import OperationFailure, simulate
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.unpack import unpack_element

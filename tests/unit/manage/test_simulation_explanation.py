@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from manage.ground.failure import Failure
-from manage.simulation.explanation import explain
+from manage.common.failure import Failure
+from manage.simulation.placement_explanation import explain
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph

@@ -8,9 +8,9 @@ from xml.etree import ElementTree
 import pytest
 
 from cib.document import Document
-from manage.ground.envelope import XmlTag
-from manage.simulation.details import Details
-from manage.simulation.summary import summarize
+from manage.common.xml_result import XmlTag
+from manage.simulation.status_details import Details
+from manage.simulation.transition_summary import summarize
 from manage.simulation.xml_output import XmlWriter
 from manage.status.options import ShowOptions
 from manage.status.reader import status_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from manage.actions.taking_back import changed_secrets, conflicting_names, undo_conflicts, with_current_secrets
+from manage.actions.undo import changed_secrets, conflicting_names, undo_conflicts, with_current_secrets
 from manage.language.secret_values import MASK
 from tests.unit.crmsh.samples import TWO_NODES
 

@@ -6,15 +6,15 @@ import pytest
 
 from cib.document import Document
 from heartbeat.messages import unheard
-from ipc.complaint import fence_agent_error
-from ipc.note import Note
-from ipc.system_log import SystemLog
+from ipc.log.record import Note
+from ipc.log.syslog import SystemLog
+from ipc.text.fence_agent_errors import fence_agent_error
 from manage.agents.metadata import parse_metadata
 from manage.configuration.verify import verify_cib
-from pengine.explain.obstacles import unmanaged_ancestor
+from pengine.explain.ban_reasons import unmanaged_ancestor
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from stonith.coverage import devices_without_targets
+from stonith.device_coverage import devices_without_targets
 from stonith.messages import DeviceAnswer
 from tests.unit.crmsh.samples import TWO_NODES
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from ipc import whole_files
+from ipc.files import atomic_write
 from manage.backend import FileBackend
-from manage.ground.failure import Failure
-from manage.ground.whole_files import rewrite, write_atomically
+from manage.common.atomic_files import rewrite, write_atomically
+from manage.common.failure import Failure
 
 
 def test_a_new_file_has_its_permissions_and_an_earlier_one_keeps_them(tmp_path: Path) -> None:
@@ -96,7 +96,7 @@ def test_who_reads_while_a_file_is_rewritten_gets_all_of_the_new_one(tmp_path, m
 
 @pytest.mark.parametrize(("lock", "wait_s"), [(fcntl.flock, 3600), (fcntl.lockf, 0.01)])
 def test_the_lock_of_another_program_keeps_nobody_for_ever(tmp_path, monkeypatch, lock, wait_s):
-    monkeypatch.setattr(whole_files, "LOCK_WAIT_S", wait_s)
+    monkeypatch.setattr(atomic_write, "LOCK_WAIT_S", wait_s)
     path = tmp_path / "a"
     path.write_bytes(b"old")
     with path.open("r+b") as held:

@@ -2,7 +2,7 @@
 
 import tempfile
 
-from manage.ground.working_directory import WorkingDirectory, remove_abandoned
+from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
 
 
 def test_a_directory_that_is_cleared_up_before_it_is_locked_is_made_again(tmp_path, monkeypatch):

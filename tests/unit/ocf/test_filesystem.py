@@ -6,10 +6,10 @@ import pytest
 
 from ocf import Filesystem
 from ocf.agent import Exit
-from ocf.devices import tag_of
-from ocf.mount_identity import WantedMount, is_surely_other
-from ocf.mount_sources import is_other_source, is_other_type
-from ocf.mounts import mount_of, mounted_at, mounted_below, parse_mountinfo
+from ocf.lib.block_devices import tag_of
+from ocf.lib.mount_matching import WantedMount, is_surely_other
+from ocf.lib.mount_sources import is_other_source, is_other_type
+from ocf.lib.mounts import mount_of, mounted_at, mounted_below, parse_mountinfo
 from tests.unit.ocf.call import call
 
 MOUNTINFO = """\

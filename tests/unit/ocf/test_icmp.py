@@ -2,7 +2,7 @@
 
 import pytest
 
-from ipc.echo import checksum
+from ipc.system.icmp_echo import checksum
 from ocf import ping
 from ocf.agent import Exit
 from tests.unit.ocf.call import call

@@ -6,9 +6,10 @@ from collections.abc import Callable
 
 import pytest
 
-from ocf import IPaddr2, netlink
+from ocf import IPaddr2
 from ocf.agent import Exit
-from ocf.arp import gratuitous_frames
+from ocf.lib import netlink
+from ocf.lib.arp import gratuitous_frames
 from tests.unit.ocf.call import call
 
 
@@ -77,12 +78,12 @@ class Answers:
 def test_a_dump_during_which_something_changed_is_asked_for_again(monkeypatch: pytest.MonkeyPatch) -> None:
     interrupted = 0x10
     kernel = Answers((interrupted, ["10.0.0.8"]), (interrupted, []), (0, ["10.0.0.8", "10.0.0.9"]), (0, []))
-    monkeypatch.setattr("ocf.netlink.socket.socket", kernel)
+    monkeypatch.setattr("ocf.lib.netlink.socket.socket", kernel)
     found = netlink.Kernel().addresses("10.0.0.9")
     assert [address.ip for address in found] == ["10.0.0.9"]
 
 
 def test_tables_that_never_rest_are_an_error_and_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ocf.netlink.socket.socket", Answers(*[(0x10, [])] * 100))
+    monkeypatch.setattr("ocf.lib.netlink.socket.socket", Answers(*[(0x10, [])] * 100))
     said = call(IPaddr2.AGENT, "monitor", {"ip": "10.0.0.9"})
     assert (said.code, said.errors) == (Exit.GENERIC, "ocf-exit-reason:the kernel's tables change all the time\n")

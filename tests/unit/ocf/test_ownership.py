@@ -10,27 +10,13 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
-from ocf import (
-    Dummy,
-    Filesystem,
-    IPaddr2,
-    anything,
-    controld,
-    exportfs,
-    iproute,
-    nfsserver,
-    nginx,
-    routing,
-    system_files,
-    unmounting,
-    vmac,
-    web_server,
-)
+from ocf import Dummy, Filesystem, IPaddr2, anything, controld, exportfs, nfsserver, nginx, routing, vmac
 from ocf.agent import Exit
-from ocf.machine_addresses import why_permanent
-from ocf.mount_identity import WantedMount
-from ocf.mounts import parse_mountinfo
-from ocf.netlink import Address, KernelInterface, NoSuchNamespace
+from ocf.lib import iproute, system_files, unmounting, web_server
+from ocf.lib.machine_addresses import why_permanent
+from ocf.lib.mount_matching import WantedMount
+from ocf.lib.mounts import parse_mountinfo
+from ocf.lib.netlink import Address, KernelInterface, NoSuchNamespace
 from tests.unit.ocf.call import call
 
 ADDRESS = Address("192.0.2.1", "192.0.2.1", 24, "eth0", 2, "", tentative=False, duplicate=False, first=True)
@@ -202,6 +188,6 @@ def test_boot_mount_of_the_same_disk_is_kept(write, monkeypatch, options, claime
         is_ours=True, mounts=parse_mountinfo("8 1 8:1 / /home rw - ext4 disk rw\n9 1 8:1 / /data rw - ext4 disk rw")
     )
     monkeypatch.setattr(unmounting, "all_mount_tables", lambda: [view])
-    monkeypatch.setattr("ocf.devices.disk_types", lambda: {"ext4"})
+    monkeypatch.setattr("ocf.lib.block_devices.disk_types", lambda: {"ext4"})
     claim = unmounting.find_owned_mounts("/data", WantedMount("disk", "ext4", bind=False), "/")
     assert [claim.covers(view, mount) for mount in view.mounts] == [claimed, True]

@@ -16,10 +16,10 @@ from cib.configuration import cluster_options, node_id
 from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import resource_history
-from crmd.daemon.daily_check import DailyFencingCheck
-from crmd.daemon.input_writer import InputWriter
+from crmd.daemon.daily_fencing_check import DailyFencingCheck
 from crmd.daemon.nightly_drill import NightlyDrill
-from crmd.daemon.pe_inputs import InputFiles
+from crmd.daemon.scheduler_input_files import InputFiles
+from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.events import ClientAsked, FromHeartbeat
 from crmd.messages import ApplyCib, Fence
 from heartbeat.messages import SelfReset, SelfResets

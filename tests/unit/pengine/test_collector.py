@@ -6,7 +6,7 @@ import gc
 
 import pytest
 
-from pengine.collector import paused_gc
+from pengine.gc_pause import paused_gc
 from pengine.scheduler import schedule
 from pengine.unpack import unpack_element
 from tests.transcripts.pengine.clusters import build

@@ -8,7 +8,7 @@ import pytest
 from bench.generated import SITUATIONS, Situation, mixed
 from cib.document import Document
 from pengine import scheduler
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import unpack
 from tests.work import calls_of
 

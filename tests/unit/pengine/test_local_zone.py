@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 
 from cib.values.dates import DatePattern, Duration, add_duration, compare_with_pattern, parse_instant
-from pengine.local_zone import local_zone
+from pengine.local_timezone import local_zone
 
 
 def test_dates_are_read_and_compared_in_the_zone_that_is_named() -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from pengine.graph import MAY_ARRIVE_FROM, RSC_OP
 from pengine.scheduler import schedule
-from pengine.transition.announcements import with_possible_arrivals
+from pengine.transition.migration_announcements import with_possible_arrivals
 from pengine.unpack import unpack_element
 from tests.transcripts.pengine.clusters import NOW, read
 

@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from cib.catalogue.runners import why_not_run
+from cib.catalogue.supported_classes import why_not_run
 from cib.document import Document
 from cib.patchset import diff
 from ipc.agent_classes import RUN
-from ipc.directories import NodeDirectories
-from lrmd.agents import AgentFinder
+from ipc.files.node_directories import NodeDirectories
+from lrmd.agent_finder import AgentFinder
 from lrmd.classes.agent_class import AgentNotFound
 from lrmd.messages import AgentName, Operation
 from pengine import wire
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import Outcome, schedule
-from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument, unpack
 from pengine.worker import Worker
 

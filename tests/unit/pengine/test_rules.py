@@ -9,7 +9,7 @@ from lxml import etree
 
 from cib.tree.rules import parse_rule
 from cib.values.dates import Duration, add_duration, parse_instant
-from cib.values.element import Element
+from cib.values.element_protocol import Element
 from cib.values.rules import RuleContext, passes, uses_node_attributes
 from cib.values.scalars import ValueFormatError
 

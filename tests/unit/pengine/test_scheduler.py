@@ -11,7 +11,7 @@ from lxml import etree
 
 from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Graph
 from pengine.scheduler import Outcome, decide, schedule
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.transition.graph_xml import graph_to_xml

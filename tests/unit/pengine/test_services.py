@@ -2,7 +2,7 @@
 
 import pytest
 
-from pengine.explain.services import services
+from pengine.explain.service_availability import services
 from pengine.scheduler import schedule
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack_element

@@ -7,8 +7,8 @@ from lxml import etree
 
 from cib.document import Document
 from cib.patchset import diff
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import Outcome
-from pengine.successive import IncrementalScheduler
 from pengine.unpack import LiveDocument
 from tests.transcripts.pengine.clusters import NOW, build
 

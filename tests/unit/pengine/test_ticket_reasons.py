@@ -3,7 +3,7 @@
 import pytest
 from lxml import etree
 
-from pengine.explain.resource import explain
+from pengine.explain.resource_placement import explain
 from pengine.scheduler import schedule
 from pengine.unpack import unpack_element
 

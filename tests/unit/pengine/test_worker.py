@@ -11,9 +11,9 @@ from lxml import etree
 
 from cib.document import Document
 from cib.patchset import diff
-from ipc.frames import FrameReader, encode_frame
+from ipc.transport.framing import FrameReader, encode_frame
 from pengine import wire
-from pengine.document.state import ClusterState
+from pengine.document.cluster_state import ClusterState
 from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, ResourceRef, Synapse
 from pengine.scheduler import schedule
 from pengine.unpack import LiveDocument, unpack

@@ -6,8 +6,8 @@ import socket
 import ssl
 from unittest.mock import Mock
 
-from crmd.daemon import tools_process
-from ipc.directories import NodeDirectories
+from crmd.daemon import cli_server_process
+from ipc.files.node_directories import NodeDirectories
 from remoted import daemon
 
 
@@ -25,8 +25,8 @@ def test_the_daemon_reaps_its_helper_before_the_event_loop_closes(tmp_path, monk
         return helpers[0].returncode
 
     monkeypatch.setattr(asyncio, "create_subprocess_exec", spawn_and_record)
-    monkeypatch.setattr(tools_process, "BEGIN_S", 0)
-    monkeypatch.setattr(daemon, "ToolsProcess", lambda note: tools_process.ToolsProcess(note, ["cat"]))
+    monkeypatch.setattr(cli_server_process, "BEGIN_S", 0)
+    monkeypatch.setattr(daemon, "ToolsProcess", lambda note: cli_server_process.ToolsProcess(note, ["cat"]))
     monkeypatch.setattr(daemon.ExecutorProcess, "run", lambda _: started.wait())
 
     with socket.create_server(("127.0.0.1", 0)) as bound:

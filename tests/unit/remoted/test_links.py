@@ -7,16 +7,17 @@ from contextlib import asynccontextmanager, closing
 import pytest
 
 from cib.configuration import MachineAddress
-from crmd.daemon import link_stream
-from crmd.daemon.machine_dialing import RemoteNodeConnector, UntrustedRemoteNode
+from crmd.daemon import remote_node_stream
+from crmd.daemon.remote_node_connector import RemoteNodeConnector, UntrustedRemoteNode
 from crmd.messages import Done, FromBundle, UpdateAttribute
-from crmd.remote_access.machines import DIRECTORY, machine_context
+from crmd.remote_access.remote_node_certificates import DIRECTORY, machine_context
 from crmd.remote_messages import Here, Knock, Owned, ToolBytes, Trust
 from crmd.wire import decode_reply, encode
-from ipc import exit_codes, unix
-from manage.actions.remote_machines import issue_for, provide_authority
-from remoted import listener, tool_relay
-from remoted.trust import change_trust
+from ipc import exit_codes
+from ipc.transport import unix_sockets
+from manage.actions.remote_node_certificates import issue_for, provide_authority
+from remoted import tls_listener, tool_relay
+from remoted.trusted_authorities import change_trust
 
 WAIT_S = 30
 GOODBYE = bytes((21, 3, 3, 0, 2, 1, 0))
@@ -38,11 +39,11 @@ async def machine(config):
     links = asyncio.Queue()
     with socket.create_server(("127.0.0.1", 0)) as bound:
         bound.setblocking(False)
-        taking = listener.MemberListener(machine_context(config), links.put_nowait, lambda _: None)
+        taking = tls_listener.MemberListener(machine_context(config), links.put_nowait, lambda _: None)
         task = asyncio.create_task(taking.run(bound))
         yield MachineAddress("localhost", bound.getsockname()[1]), fingerprint, links
         task.cancel()
-        await asyncio.sleep(2 * link_stream.LINGER_S)
+        await asyncio.sleep(2 * remote_node_stream.LINGER_S)
 
 
 def begun(stream):
@@ -52,7 +53,7 @@ def begun(stream):
 
 
 def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, monkeypatch):
-    monkeypatch.setattr(listener, "HANDSHAKES_MAX", 4)
+    monkeypatch.setattr(tls_listener, "HANDSHAKES_MAX", 4)
 
     async def scene():
         async with machine(tmp_path) as (address, fingerprint, links):
@@ -73,7 +74,7 @@ def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, mon
 
 
 def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(tmp_path, monkeypatch):
-    monkeypatch.setattr(link_stream, "BURST", 100)
+    monkeypatch.setattr(remote_node_stream, "BURST", 100)
 
     async def scene():
         async with machine(tmp_path) as (address, fingerprint, links):
@@ -83,7 +84,7 @@ def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(
                 for message in (*[Here()] * 300, Knock(), Here()):
                     there.send(message)
                 assert [await heard.get() for _ in range(300)] == [Here()] * 300
-                assert asyncio.get_running_loop().time() - began > 190 / link_stream.EACH_SECOND
+                assert asyncio.get_running_loop().time() - began > 190 / remote_node_stream.EACH_SECOND
                 assert "not understood" in await heard.get()
 
     run(scene())
@@ -134,8 +135,8 @@ def test_the_next_owner_is_asked_again_but_never_to_count_twice(tmp_path, monkey
     async def scene():
         relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
         requests = [UpdateAttribute(n, "", "a", value, "reboot") for n, value in enumerate(("1", "value++", "3"), 1)]
-        async with await unix.serve(tmp_path / "crmd.socket", relay.serve):
-            with closing(await unix.connect(tmp_path / "crmd.socket")) as tool:
+        async with await unix_sockets.serve(tmp_path / "crmd.socket", relay.serve):
+            with closing(await unix_sockets.connect(tmp_path / "crmd.socket")) as tool:
                 relay.owner_changed(first.put_nowait)
                 for request in requests:
                     tool.send(encode(request))
@@ -157,8 +158,8 @@ def test_each_owner_hears_first_that_a_tool_is_a_containers(tmp_path):
     async def scene():
         relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
         said = [encode(FromBundle(0, "b-0")), encode(UpdateAttribute(1, "", "standby", "on", "reboot"))]
-        async with await unix.serve(tmp_path / "crmd.socket", relay.serve):
-            with closing(await unix.connect(tmp_path / "crmd.socket")) as tool:
+        async with await unix_sockets.serve(tmp_path / "crmd.socket", relay.serve):
+            with closing(await unix_sockets.connect(tmp_path / "crmd.socket")) as tool:
                 relay.owner_changed(first.put_nowait)
                 for payload in said:
                     tool.send(payload)

@@ -13,17 +13,17 @@ from cib.errors import NotFoundError
 from cib.requests import Request
 from crmd import messages as asks
 from crmd.peer_messages import Results
-from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE
+from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE
 from crmd.remote_messages import Owned
-from crmd.serving import machine_rights
+from crmd.serving import remote_node_permissions
 from crmd.serving.api import ClientApi
-from crmd.serving.machine_channels import MachineChannel
-from crmd.serving.machine_rights import authorise_remote_request
-from crmd.serving.machine_words import decode_from_machine
 from crmd.serving.masked_cib import MaskedCib
+from crmd.serving.remote_node_channels import MachineChannel
+from crmd.serving.remote_node_permissions import authorise_remote_request
+from crmd.serving.remote_node_validation import decode_from_machine
 from crmd.wire import decode_reply, encode
-from ipc.credentials import Credentials
-from ipc.permissions import ClientCategory
+from ipc.access.peer_credentials import Credentials
+from ipc.access.permission_table import ClientCategory
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from remoted.tool_relay import ToolRelay
 from tests.unit.lrmd.process import eventually
@@ -141,7 +141,7 @@ def test_of_a_change_of_the_primary_only_the_value_is_taken():
 
 
 def test_a_node_that_has_enough_attributes_gets_no_further_one(monkeypatch):
-    monkeypatch.setattr(machine_rights, "ATTRIBUTES_MAX", 1)
+    monkeypatch.setattr(remote_node_permissions, "ATTRIBUTES_MAX", 1)
     assert isinstance(authorise_remote_request(attribute("", "b"), "db7", CIB), asks.Failed)
     assert authorise_remote_request(attribute("db7", "a"), "db7", CIB) == attribute("db7", "a")
 

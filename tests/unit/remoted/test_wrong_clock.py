@@ -3,11 +3,11 @@
 import asyncio
 from datetime import UTC, datetime, timedelta
 
-from crmd.daemon.machine_dialing import RemoteNodeConnector
-from crmd.remote_access.files import CA, CA_KEY
-from crmd.remote_access.machines import DIRECTORY, MEMBER
+from crmd.daemon.remote_node_connector import RemoteNodeConnector
+from crmd.remote_access.credential_files import CA, CA_KEY
+from crmd.remote_access.remote_node_certificates import DIRECTORY, MEMBER
 from crmd.remote_messages import Knock
-from ipc.counted_notes import RateLimitedLog
+from ipc.log.rate_limit import RateLimitedLog
 from manage import certificates
 from tests.unit.remoted.test_links import begun, machine, run
 

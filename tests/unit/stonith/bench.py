@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from ipc.units import Milliseconds, WallSeconds
+from ipc.time_units import Milliseconds, WallSeconds
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.events import (
     AgentRan,

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ipc.units import Milliseconds, WallSeconds
-from stonith.checkup import Checkup
+from ipc.time_units import Milliseconds, WallSeconds
 from stonith.device import Device
+from stonith.device_check import Checkup
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.messages import DeviceAnswer
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
 from stonith.device import Device, TopologyLevel
 from stonith.events import AgentRan, DevicesChanged, ExecutorLost, FenceRequested, FencerMembers, PeerSaid
 from stonith.fencer import Fencer

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from ipc.units import Milliseconds, WallSeconds
-from stonith.fenced_past import Instant, LastFencingTimes
+from ipc.time_units import Milliseconds, WallSeconds
+from stonith.last_fencing_times import Instant, LastFencingTimes
 from stonith.messages import FenceRecord, FencingState
 
 WALL = 1_800_000_000

@@ -2,8 +2,8 @@
 
 import pytest
 
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
 from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,

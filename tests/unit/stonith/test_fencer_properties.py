@@ -5,8 +5,8 @@ import random
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
 from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,

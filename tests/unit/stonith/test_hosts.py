@@ -2,8 +2,9 @@
 
 import pytest
 
+from stonith.agent_metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
 from stonith.device import Device
-from stonith.hosts import (
+from stonith.host_mapping import (
     agent_parameters,
     host_check,
     in_static_list,
@@ -11,7 +12,6 @@ from stonith.hosts import (
     parse_host_map,
     parse_list_output,
 )
-from stonith.metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
 
 AGENT = """<?xml version="1.0"?>
 <resource-agent name="fence_lab" shortdesc="test">

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 from stonith.device import Device
 from stonith.events import (
     DevicesChanged,

@@ -3,11 +3,11 @@
 import pytest
 
 from manage.configuration.verify import verify_cib
+from stonith.agent_metadata import parse_metadata
 from stonith.device import Device
-from stonith.hosts import agent_parameters, format_host_map, parse_host_map
-from stonith.metadata import parse_metadata
+from stonith.fencing_plan import alternatives
+from stonith.host_mapping import agent_parameters, format_host_map, parse_host_map
 from stonith.parameter_warnings import parameter_warnings
-from stonith.plan import alternatives
 from tests.unit.stonith.test_hosts import AGENT
 
 

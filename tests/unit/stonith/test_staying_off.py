@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import pytest
 
+from stonith.agent_metadata import ASSUMED, FenceAgentMetadata, parse_metadata
 from stonith.device import Device, TopologyLevel
-from stonith.metadata import ASSUMED, FenceAgentMetadata, parse_metadata
-from stonith.plan import alternatives
+from stonith.fencing_plan import alternatives
 
 FABRIC = '<action name="on" automatic="1"/><action name="off" /><action name="status" /><action name="list" />'
 SCSI = '<action name="on" on_target="1" automatic="1"/><action name="off" /><action name="status" />'

@@ -7,8 +7,8 @@ import re
 import pytest
 
 from cib.document import Document
-from crmd.recorded.fencing_link import devices_of
-from ipc.note import Note
+from crmd.recorded.fencer_adapter import devices_of
+from ipc.log.record import Note
 from stonith.device import Device, TopologyLevel
 from stonith.events import AgentRan, DevicesChanged, FencerMembers
 from stonith.topology import levels_for

@@ -1,6 +1,6 @@
 """Messages between controllers: each in its view, in its sender's order, and the long ones beside the group."""
 
-from heartbeat.corosync.delivery import LINK_WAIT_MS
+from heartbeat.corosync.message_delivery import LINK_WAIT_MS
 from heartbeat.corosync.messages import Carried
 from tests.unit.heartbeat.corosync.group import DEADTIME_MS, PAYLOAD_BYTES, Group
 

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
+from heartbeat.corosync.membership import GroupViews
 from heartbeat.corosync.messages import Process, RingId, Standing
-from heartbeat.corosync.views import GroupViews
 from heartbeat.messages import Member
 
 

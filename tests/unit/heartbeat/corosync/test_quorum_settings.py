@@ -7,8 +7,8 @@ from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import Timeouts, read_timeouts, with_token
 from host.corosync import node_list
 from lab.drill.messaging import scenario_of, unplayed_settings
+from manage.drill.quorum import corosync_votes
 from manage.drill.random_messages import Request
-from manage.drill.votes import corosync_votes
 
 DEVICE = "device.model=net"
 VOTES_NEEDED = [

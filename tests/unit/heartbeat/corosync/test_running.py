@@ -3,7 +3,7 @@
 import pytest
 
 from heartbeat.corosync.events import RingNode, RingSettings
-from heartbeat.corosync.running import RingUnusable, is_encrypted, settings_of
+from heartbeat.corosync.runtime_config import RingUnusable, is_encrypted, settings_of
 
 KEYS = {
     "quorum.provider": "corosync_votequorum",

@@ -7,12 +7,12 @@ from types import SimpleNamespace
 import pytest
 
 from heartbeat.corosync.events import RingSettings
-from heartbeat.corosync.minority_lease import MinorityLease
 from heartbeat.corosync.timeouts import Timeouts
+from heartbeat.corosync.watchdog_lease import MinorityLease
 from heartbeat.daemon import watchdog_feeder
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Quorum, SelfResets, StillHere
-from ipc.reboot import WATCHDOG_VARIABLE
+from ipc.system.reboot import WATCHDOG_VARIABLE
 from tests.unit.heartbeat.corosync.group import Group
 from tests.unit.heartbeat.test_watchdog import Driver
 

@@ -5,12 +5,12 @@ import pytest
 from cib.document import Document
 from heartbeat.config.corosync_conf import with_value
 from heartbeat.file_changes import WatchdogNow
-from host.corosync import here
+from host.corosync import local_corosync
 from host.corosync.quorum_device import Device, with_device
 from host.corosync.rollout import Rollout
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing, watchdog_problems
 from manage.backend import LiveBackend
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from tests.simulation.scripted_ring import cib
 from tests.unit.crmsh.test_corosync_level import crm
 from tests.unit.host.corosync.test_rollout import Members, added
@@ -23,9 +23,9 @@ def cluster(tmp_path, monkeypatch):
     made.cib = cib(list(made.rings), watchdogs=True).encode()
     made.watchdog = WatchdogNow(10_000, 9460, 11_000, is_wanted=True, is_promised=True)
     monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(tmp_path / "corosync.conf"))
-    monkeypatch.setattr(here, "reload", lambda: made.done.append("reload"))
-    monkeypatch.setattr(here, "is_engine", lambda: True)
-    monkeypatch.setattr("heartbeat.corosync.ring_files.PROGRAM", tmp_path / "not-installed")
+    monkeypatch.setattr(local_corosync, "reload", lambda: made.done.append("reload"))
+    monkeypatch.setattr(local_corosync, "is_engine", lambda: True)
+    monkeypatch.setattr("heartbeat.corosync.config_files.PROGRAM", tmp_path / "not-installed")
     monkeypatch.setattr("crmsh.levels.cluster.copy_file", lambda *_: made.done.append("push"))
     monkeypatch.setattr(LiveBackend, "client", lambda _: made)
     return made
@@ -45,9 +45,9 @@ def cluster(tmp_path, monkeypatch):
     ],
 )
 def test_set_push_and_reload_refuse_the_same_changes(cluster, change, reason):
-    before = here.read_text()
+    before = local_corosync.read_text()
     assert reason in crm(change)
-    assert here.read_text() == before
+    assert local_corosync.read_text() == before
     crm(change, force=True)
     assert reason in crm("push")
     assert reason in crm("reload")
@@ -60,12 +60,12 @@ def test_set_push_and_reload_refuse_the_same_changes(cluster, change, reason):
 
 @pytest.mark.parametrize("option", ["auto_tie_breaker", "last_man_standing", "allow_downscale"])
 def test_a_device_is_refused_with_an_option_that_excludes_it(cluster, option):
-    before = here.read_text()
-    here.write_text(with_value(before, f"quorum.{option}", "1"))
+    before = local_corosync.read_text()
+    local_corosync.write_text(with_value(before, f"quorum.{option}", "1"))
     with pytest.raises(Failure, match=f"would not start.*{option}"):
         Rollout(cluster, force=True).change(lambda text: with_device(text, Device("third")))
     assert option in crm("set quorum.device.model net")
-    here.write_text(before)
+    local_corosync.write_text(before)
     cluster.tell("n2", startup_options=(option,))
     with pytest.raises(Failure, match=f"still runs with {option}"):
         Rollout(cluster).change(lambda text: with_device(text, Device("third")))

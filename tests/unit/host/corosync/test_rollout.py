@@ -9,10 +9,10 @@ from crmd.messages import FilesChanged, NodeFiles
 from heartbeat.config.corosync_conf import config_digest, decoded, parse
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RingNow
-from host.corosync import here, node_list
+from host.corosync import local_corosync, node_list
 from host.corosync.rollout import Rollout
-from host.health.members_alike import compare
-from manage.ground.failure import Failure
+from host.health.node_consistency import compare
+from manage.common.failure import Failure
 from tests.simulation.scripted_ring import cib
 
 
@@ -74,7 +74,7 @@ def members(tmp_path, monkeypatch):
     def make(listed, running):
         made = Members(tmp_path / "corosync.conf", listed, running)
         monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(tmp_path / "corosync.conf"))
-        monkeypatch.setattr(here, "reload", lambda: made.done.append("reload"))
+        monkeypatch.setattr(local_corosync, "reload", lambda: made.done.append("reload"))
         return made
 
     return make

@@ -7,13 +7,13 @@ import pytest
 
 from crmsh.levels.cluster_join import parse_endpoint
 from crmsh.levels.framework import CommandError
-from host.joining import cluster_side
+from host.joining import member_admission
+from host.joining.initial_config import ha_cf
 from host.joining.join_checks import about_resolving
 from host.joining.links import interface_for, networks, offers, with_interface_names
 from host.joining.messages import Interface, LinkOffer, Machine
-from host.joining.new_cluster import ha_cf
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure
 from tests.unit.host.joining.test_first_files import read
 
 IPV4, GLOBAL = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth0", "fd00::1", 64, 1500)
@@ -87,9 +87,9 @@ def test_what_is_no_place_is_refused(word: str) -> None:
 
 def test_a_version_that_knows_only_ipv4_is_told_why_it_cannot_join(tmp_path: Path, monkeypatch) -> None:
     running = SimpleNamespace(state=lambda: SimpleNamespace(members=("n1",)))
-    monkeypatch.setattr(cluster_side, "LiveBackend", lambda: SimpleNamespace(client=lambda: running))
-    monkeypatch.setattr(cluster_side, "read_copy", lambda _backend: None)
-    side = cluster_side.MemberAdmission(NodeDirectories(*[tmp_path] * 4))
+    monkeypatch.setattr(member_admission, "LiveBackend", lambda: SimpleNamespace(client=lambda: running))
+    monkeypatch.setattr(member_admission, "read_copy", lambda _backend: None)
+    side = member_admission.MemberAdmission(NodeDirectories(*[tmp_path] * 4))
     monkeypatch.setattr(side, "links", lambda: [offer("fd00::1")])
     monkeypatch.setattr(side, "settled_members", dict)
     with pytest.raises(Failure, match="the cluster has a link of IPv6, and the version on n2 knows only IPv4"):

@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from host.joining import joining_node
-from host.joining.cluster_side import MemberAdmission
+from host.joining import member_client
 from host.joining.join_checks import about_pending_edits
+from host.joining.member_admission import MemberAdmission
 from host.joining.messages import Welcome
-from manage.ground.failure import Failure
+from manage.common.failure import Failure
 from tests.unit.heartbeat.test_alike import member
 from tests.unit.heartbeat.test_reload_guard import OLD, REPLACED, with_keys, write_files
 from tests.unit.host.joining.test_visit import NEW
@@ -27,11 +27,11 @@ def test_pending_edits_on_the_inviting_node():
 def test_a_missing_watchdog(tmp_path):
     device = tmp_path / "watchdog"
     welcome = Welcome(NEW, "shop", (), (), b"", watchdog=str(device))
-    (finding,) = joining_node._about(NEW, welcome, 0)  # noqa: SLF001
+    (finding,) = member_client._about(NEW, welcome, 0)  # noqa: SLF001
     assert finding.refuses
     assert "could not be fenced" in finding.text
     device.touch()
-    assert not list(joining_node._about(NEW, welcome, 0))  # noqa: SLF001
+    assert not list(member_client._about(NEW, welcome, 0))  # noqa: SLF001
 
 
 def test_a_member_that_cannot_write_its_file(tmp_path, monkeypatch):

@@ -15,7 +15,7 @@ from host.joining.connection import JoinRefused, NotTrusted, connect, server_sid
 from host.joining.invitation import TRIES, Invitation
 from host.joining.messages import PROTOCOL, Knock, LetIn, Machine, Welcome
 from host.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 SECRET = bytes(SECRET_BYTES)
 NEW = Machine("n2", "1", 0, ())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from host.joining.machine import other_software
+from host.joining.host_facts import other_software
 
 
 def test_other_cluster_software_is_named_whether_it_runs_or_will(tmp_path: Path) -> None:

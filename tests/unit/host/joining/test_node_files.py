@@ -13,8 +13,8 @@ from heartbeat.daemon.state_file import read_state, write_state
 from heartbeat.events import DurableState
 from host.joining.messages import File
 from host.joining.node_files import JoinFiles, shared_files
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.common.failure import Failure
 
 FILES = [
     File("config", "authkeys", b"new", 0o600),

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from host.joining.link_check import MARKER_BYTES, PathTest, headers_bytes
 from host.joining.messages import Heard
-from host.joining.paths import MARKER_BYTES, PathTest, headers_bytes
 
 HEADERS_BYTES = headers_bytes("10.0.0.1")
 MARKER = bytes(range(MARKER_BYTES))

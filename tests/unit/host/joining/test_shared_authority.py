@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from crmd.remote_access.authority_fetch import AuthorityFetch
-from host.joining.shared_authority import compare, share
-from manage.actions.remote_machines import provide_authority
+from crmd.remote_access.certificate_fetch import AuthorityFetch
+from host.joining.ca_distribution import compare, share
+from manage.actions.remote_node_certificates import provide_authority
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 

@@ -1,0 +1,229 @@
+"""Combines several writes into one patch. They are applied in order, each atomically."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import UTC, datetime
+
+import msgspec
+
+from cib.access.acls import Subject
+from cib.configuration import voters
+from cib.document import Document
+from cib.errors import CibError, InvalidRequestError, NoQuorumError, NotKeptError
+from cib.operations import Origin, perform, seal
+from cib.patches.from_journal import modification
+from cib.patches.patch import Change, Create, Patch
+from cib.replica_messages import Forward, Settled
+from cib.replication.acknowledgement import is_write_quorum, vote_change_problem
+from cib.replication.background_work import Tried
+from cib.replication.events import RoleChanged
+from cib.replication.replica_state import ReplicaSettings, ReplicaState
+from cib.tree.elements import Attributes, attributes_of
+from cib.values.reports import Report
+from cib.values.version import CibVersion
+from ipc.size_limits import CONFIGURATION_VARIABLE
+
+_ROOT = "/cib"
+_VOLATILE_ATTRIBUTES = ("have-quorum", "dc-uuid", "no-quorum-panic", "execution-date")
+"""Root attributes that can change without a new configuration version."""
+
+
+class AcceptedWrite(msgspec.Struct, frozen=True):
+    """A write that was applied. `forced` means that the operator overrode the quorum and durability checks."""
+
+    settled: Settled
+    forced: bool
+    was_so: bool = False
+    """Whether the write changed nothing because the configuration already had the requested state."""
+
+
+class NeedsBackgroundValidation(CibError):
+    """Raised when the result of a write is too large to validate inline (see `cib.replication.background_work`)."""
+
+    def __init__(self) -> None:
+        super().__init__("the configuration must be validated in the background because of its size")
+
+
+class Batch:
+    """A group of writes that become one patch. Until `pop_accepted`, the undo journal contains exactly these writes."""
+
+    def __init__(
+        self,
+        holding: ReplicaState,
+        role: RoleChanged,
+        obstacle: Callable[[], str],
+        settings: ReplicaSettings,
+        *,
+        examined: bool = False,
+    ) -> None:
+        """Start an empty batch.
+
+        `obstacle` returns the reason why a configuration change could not be stored (see `Acknowledgements`).
+        `examined` skips validation because the result is known to be valid.
+        """
+        self._holding = holding
+        self._role = role
+        self._obstacle = obstacle
+        self._accepted: list[AcceptedWrite] = []
+        self._source = holding.version
+        self._voters = voters(holding.document)
+        self._settings = settings
+        self._validator = None if examined else self._validate
+        self._at_once = False
+        self._changes: tuple[Change, ...] = ()
+        """The patch's changes, if they are known without reading the journal."""
+        holding.document.clear_journal()
+
+    def preview(self, forward: Forward) -> bytes:
+        """Return the document, without status, that a write would produce, and roll the write back.
+
+        The result is the input for `Examine`. Raise `CibError` if the write is rejected.
+        """
+        document = self._holding.document
+        mark, listed, validator = document.mark(), self._voters, self._validator
+        self._validator = None
+        try:
+            self.apply(forward)
+            self._accepted.pop()
+            return self._holding.parts.text()
+        finally:
+            self._validator, self._voters = validator, listed
+            document.undo_to(mark)
+
+    def apply(self, forward: Forward) -> None:
+        """Apply one write. On `CibError`, nothing is changed.
+
+        Raise `NeedsBackgroundValidation` if the result is too large to validate inline.
+        """
+        document = self._holding.document
+        self._at_once = forward.at_once
+        mark, before = document.mark(), document.version
+        results = perform(
+            document,
+            forward.requests,
+            origin=origin_of(forward),
+            validator=self._validator,
+            keep_status=True,
+            subject=Subject.of(forward.user),
+        )
+        configuration = document.version.configuration != before.configuration
+        if configuration:
+            listed = voters(document)
+            try:
+                self._check(forward, listed)
+            except CibError:
+                document.undo_to(mark)
+                raise
+            self._voters = listed
+        was_so = document.version == before and not forward.at_once and not is_status_only(forward)
+        # The state that a no-op write found may not be durable yet, so it waits like the write that produced it.
+        waits = (
+            was_so and self._role.config_writes and is_write_quorum(set(self._role.members), self._role, self._voters)
+        )
+        self._record_accepted(forward, results, configuration=configuration or waits, was_so=waits)
+
+    def install_copy(self, forward: Forward, tried: Tried, copied: Attributes) -> None:
+        """Install the configuration that a write produced on a copy. On `CibError`, nothing is changed.
+
+        The write must be the only one in its batch. `copied` holds the root attributes from when the copy was made.
+        """
+        document, parts = self._holding.document, tried.parts
+        if parts.size > self._settings.configuration_max:
+            raise _too_large(parts.size, self._settings.configuration_max)
+        listed = voters(parts.document)
+        self._check(forward, listed)
+        before = attributes_of(document.root)
+        wanted = _merge_volatile(dict(attributes_of(parts.document.root)), dict(copied), dict(before))
+        document.set_attributes(document.root, wanted.items())
+        self._holding.exchange_configuration(parts)
+        self._voters = listed
+        self._record_accepted(forward, tried.results, configuration=True)
+        inside = (change for change in tried.patch.changes if change.path != _ROOT or isinstance(change, Create))
+        self._changes = (modification(_ROOT, before, attributes_of(document.root)), *inside)
+
+    def _record_accepted(
+        self, forward: Forward, results: tuple[bytes, ...], *, configuration: bool, was_so: bool = False
+    ) -> None:
+        """Record that a write was applied to the document."""
+        settled = Settled(forward.id, forward.floor, self._holding.version, configuration, results)
+        self._accepted.append(AcceptedWrite(settled, forward.force, was_so))
+
+    def _validate(self, document: Document) -> tuple[Report, ...]:
+        """Return the configuration's validation errors. The usual, valid case is checked incrementally."""
+        parts, limits = self._holding.parts, self._settings
+        if not self._at_once and parts.size > limits.configuration_max:
+            raise _too_large(parts.size, limits.configuration_max)
+        if not self._at_once and parts.unvalidated_bytes >= limits.apart_from:
+            raise NeedsBackgroundValidation
+        if self._holding.validator is None or parts.is_valid():
+            return ()
+        if not self._at_once and parts.size >= limits.apart_from:
+            raise NeedsBackgroundValidation
+        return self._holding.validator(document)
+
+    def _check(self, forward: Forward, listed: tuple[str, ...]) -> None:
+        """Reject a configuration change that lacks quorum, cannot reach enough disks, or changes several voters."""
+        if forward.force:
+            return
+        if not self._role.config_writes:
+            why = (
+                "the partition has no quorum"
+                if not self._role.quorate
+                else ("absent nodes may have a newer configuration")
+            )
+            raise NoQuorumError(
+                f"cannot change the configuration: {why}. Bring the missing nodes online, or use --force at "
+                "the risk of losing the change when they return"
+            )
+        if obstacle := self._obstacle():
+            raise NotKeptError(f"the configuration was not changed: {obstacle}", self._source)
+        if problem := vote_change_problem(self._voters, listed, self._role.votes):
+            raise InvalidRequestError(problem)
+
+    def seal(self) -> Patch | None:
+        """Return the patch of everything since the batch began; None when nothing changed."""
+        document = self._holding.document
+        if self._changes:
+            return Patch(self._changes, self._source, document.version)
+        # `Update` carries the configuration digest, which does not require hashing the status section.
+        return seal(document, 0, self._source, with_digest=False)
+
+    def pop_accepted(self) -> tuple[tuple[AcceptedWrite, ...], CibVersion]:
+        """Return the applied writes and the version before them, and reset the batch."""
+        accepted, source = tuple(self._accepted), self._source
+        self._accepted.clear()
+        self._changes = ()
+        self._source = self._holding.version
+        return accepted, source
+
+
+def _merge_volatile(wanted: dict[str, str], copied: dict[str, str], present: dict[str, str]) -> dict[str, str]:
+    """Merge concurrent changes to volatile root attributes into `wanted`, unless the write changed them itself."""
+    for name in _VOLATILE_ATTRIBUTES:
+        if wanted.get(name) != copied.get(name):
+            continue
+        if name in present:
+            wanted[name] = present[name]
+        else:
+            wanted.pop(name, None)
+    return wanted
+
+
+def _too_large(size: int, limit: int) -> CibError:
+    return InvalidRequestError(
+        f"the configuration would have {size} bytes, which exceeds the limit of {limit}. To raise the "
+        f"limit, set {CONFIGURATION_VARIABLE} in the daemons' environment on all nodes"
+    )
+
+
+def is_status_only(forward: Forward) -> bool:
+    """Return whether all requests of a write are addressed to the status section."""
+    return all(request.section == "status" or request.xpath.startswith("/cib/status/") for request in forward.requests)
+
+
+def origin_of(forward: Forward) -> Origin | None:
+    if not forward.written_at:
+        return None
+    written = datetime.fromtimestamp(forward.written_at, UTC).strftime("%a %b %e %H:%M:%S %Y")
+    return Origin(written, forward.id.node, forward.client, Subject.of(forward.user).user)

@@ -1,0 +1,219 @@
+"""Manages the life cycle of console actions: preview, confirmation, execution and undo."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
+from threading import Lock
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.requests import Write
+from console.actions.audit_log import AuditLogger, Requester, end_record, start_record, to_the_journal
+from console.actions.catalogue import kind_of
+from console.actions.confirmation import Confirmation, Signer, Version
+from console.actions.definitions import ActionDefinition, Order, ProgressCallback, needs_cluster, simulate_action
+from console.actions.dry_run import MemoryBackend
+from console.actions.execution import UNDO_JOB as UNDO_JOB  # re-exported
+from console.actions.execution import run_job
+from console.actions.jobs import DONE as DONE
+from console.actions.jobs import FAILED as FAILED
+from console.actions.jobs import WORKING as WORKING
+from console.actions.jobs import Job as Job
+from console.actions.jobs import Jobs
+from console.actions.preview import Preview, preview, unsimulated_preview
+from console.snapshot import Snapshot
+from ipc import exit_codes
+from manage.actions.undo import revert_change
+from manage.backend import Backend
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
+
+AT_ONCE_MAX = 16
+"""The maximum number of jobs that run concurrently. Further jobs wait."""
+
+UNKNOWN: Version = (0, 0, 0)
+
+
+class Shown(Struct, frozen=True):
+    """A preview together with `expect`, the token that confirms it.
+
+    `why` is set if a new confirmation is needed: `more` if the action would now interrupt more resources, `late` if the
+    previous token expired, or `slow` if the new preview is not ready.
+    """
+
+    preview: Preview
+    expect: str
+    why: str = ""
+
+
+class DryRunResult(Struct, frozen=True):
+    """A preview, and the writes that the controller still has to check. The writes may contain secrets."""
+
+    shown: Shown
+    writes: tuple[Write, ...]
+
+
+class ConfirmedAction(Struct, frozen=True):
+    """A confirmed action that may start, because it interrupts only the resources shown in its preview."""
+
+    agreement: Confirmation
+    preview: Preview
+
+
+def version_of(picture: Snapshot) -> Version:
+    """Return the CIB version of a live cluster. Return UNKNOWN for a file, whose edits need not change the version."""
+    return picture.reading.document.version if picture.reading.live is not None else UNKNOWN
+
+
+class ActionQueue:
+    """Previews, confirms and runs the actions of one console.
+
+    Methods that receive a snapshot must run in the page thread.
+    """
+
+    def __init__(
+        self,
+        others: Mapping[str, Callable[[Order, str], ActionDefinition]] | None = None,
+        say: AuditLogger = to_the_journal,
+        memory: int | None = None,
+    ) -> None:
+        """Create the queue.
+
+        `others` maps action names to factories for definitions that depend on the request and the user. A factory may
+        raise Failure. `say` receives audit records. `memory` is the backing file of `Jobs`.
+        """
+        self._others, self._say = others or {}, say
+        self._signer = Signer()
+        self._threads = ThreadPoolExecutor(AT_ONCE_MAX, "orders")
+        self._one = Lock()
+        """Serialises changes to a CIB file, which has no controller to do so."""
+        self._jobs = Jobs(memory)
+
+    def job(self, name: str, user: str) -> Job:
+        """Return a user's job. Raise Failure if it is unknown or has been dropped."""
+        return self._jobs.job(name, user)
+
+    def kind(self, order: Order, user: str) -> ActionDefinition:
+        """Return the definition of the requested action. Raise Failure if the request is invalid."""
+        if order.action in self._others:
+            return self._others[order.action](order, user)
+        if order.action != UNDO_JOB:
+            return kind_of(order)
+        change = self._jobs.change(order.name, user)
+
+        def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+            revert_change(backend, change.before, change.after)
+
+        return ActionDefinition("Undo", f"Undo: {self.job(order.name, user).title}", "", work)
+
+    def preview(self, picture: Snapshot, order: Order, user: str) -> Shown:
+        """Return the preview and confirmation token for an action. Raise Failure if it cannot run."""
+        return self.dry_run(picture, order, user).shown
+
+    def dry_run(self, picture: Snapshot, order: Order, user: str) -> DryRunResult:
+        """Return the result of `preview` together with the writes that the action would send to the cluster."""
+        writes: list[Write] = []
+
+        def record(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
+            simulate_action(kind, trial, order, tell)
+            writes.extend(trial.writes)
+
+        is_live = picture.reading.live is not None
+        if picture.read_only:
+            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, f"changes are not possible: {picture.read_only}")
+        kind = self.kind(order, user)
+        if needs_cluster(kind) and not is_live:
+            text = f"{order.action} needs a running cluster, but {picture.reading.name} is a saved configuration"
+            raise Failure(exit_codes.UNIMPLEMENTED, text)
+        try:
+            found = preview(picture, order, replace(kind, rehearsal=record))
+        except LanguageError as error:
+            raise Failure(exit_codes.DATA_ERROR, str(error)) from None
+        if not is_live:
+            note = f"The change will be written to {picture.reading.name}. No running cluster is affected."
+            found = replace(found, notes=(*found.notes, note))
+        shown = Shown(found, self._signer.sign(user, found, int(time.time()), version_of(picture)))
+        return DryRunResult(shown, tuple(writes) if is_live else ())
+
+    def skip_preview(self, order: Order, user: str) -> Shown:
+        """Return a confirmation token without simulating the action. Raise Failure if the request is invalid."""
+        found = unsimulated_preview(order, self.kind(order, user))
+        return Shown(found, self._signer.sign(user, found, int(time.time())))
+
+    def verify_token(self, expect: str, user: str) -> Confirmation:
+        """Verify and decode the confirmation token `expect`. Raise Failure if it was not issued to this user."""
+        agreement = self._signer.read(expect)
+        if agreement is None or agreement.user != user:
+            raise Failure(
+                exit_codes.USAGE, "the confirmation is not valid for this console and user: preview the action again"
+            )
+        return agreement
+
+    def existing_job(self, agreement: Confirmation) -> Job | None:
+        """Return the job that this confirmation has already started, if any."""
+        return self.job(agreement.number, agreement.user) if agreement.number in self._jobs else None
+
+    def confirm_if_unchanged(self, agreement: Confirmation, version: Version) -> ConfirmedAction | None:
+        """Return the confirmed action if it needs no new preview, otherwise None.
+
+        An unexpired confirmation needs none if the CIB is still at `version` or if the user skipped the preview.
+        """
+        if agreement.until < time.time() or not (agreement.is_unseen or version == agreement.version != UNKNOWN):
+            return None
+        found = unsimulated_preview(agreement.order, self.kind(agreement.order, agreement.user))
+        found = replace(found, interrupts=agreement.interrupts, promised=agreement.promised)
+        return ConfirmedAction(
+            agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial)
+        )
+
+    def compare_with_preview(self, agreement: Confirmation, shown: Shown) -> ConfirmedAction | Shown:
+        """Compare a confirmation with a new preview.
+
+        Return the confirmed action, or the preview if the user must confirm again.
+        """
+        late = agreement.until < time.time()
+        more = [each for each in shown.preview.interrupts if each not in agreement.interrupts]
+        if more or late:
+            return replace(shown, why="more" if more else "late")
+        return ConfirmedAction(agreement, shown.preview)
+
+    def resolve_token(self, picture: Snapshot, expect: str, user: str) -> ConfirmedAction | Job | Shown:
+        """Resolve a confirmation token to a confirmed action, its existing job, or a new preview to confirm.
+
+        Raise Failure if the action cannot run.
+        """
+        agreement = self.verify_token(expect, user)
+        known = self.existing_job(agreement) or self.confirm_if_unchanged(agreement, version_of(picture))
+        return known or self.compare_with_preview(agreement, self.preview(picture, agreement.order, user))
+
+    def begin(self, agreed: ConfirmedAction, backend: Backend, asker: Requester | None = None) -> Job:
+        """Start the job for a confirmed action, at most once. `asker` identifies the user in the audit log."""
+        agreement, shown = agreed.agreement, agreed.preview
+        known = self.existing_job(agreement)
+        if known is not None:
+            if backend.live:
+                backend.client().close()
+            return known
+        job = Job(agreement.number, agreement.user, shown.order, shown.title, shown.command, int(time.time()))
+        job.promised, job.sees_a_part = shown.promised, shown.is_partial
+        kind = self.kind(job.order, job.user)
+        self._jobs.add(job)
+        begun_job = replace(job)
+        self._threads.submit(self._carry_out, backend, job, kind, asker or Requester(job.user))
+        return begun_job
+
+    def _carry_out(self, backend: Backend, job: Job, kind: ActionDefinition, asker: Requester) -> None:
+        """Run a job in a worker thread and write its audit records."""
+        if backend.live:
+            self._say(start_record(job, asker))
+        try:
+            with nullcontext() if backend.live else self._one:
+                run_job(backend, job, kind, lambda change: self._jobs.keep(job, change))
+        finally:
+            self._jobs.save()
+            if backend.live:
+                self._say(end_record(job, asker))

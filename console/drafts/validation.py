@@ -1,0 +1,65 @@
+"""Validates a draft and assigns each problem to an object."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from cib.tree.xml import children, descendants
+from cib.values.reports import Report
+from console.drafts.agents import KnownAgents
+from console.drafts.draft import DraftedConfiguration
+from console.drafts.forms import agent_of, parse_element
+from console.drafts.masked_secrets import masks_left
+from manage.configuration.node_addresses import known_locally
+from manage.configuration.precommit_checks import problems
+from manage.configuration.resources_check import check_for_cluster, check_for_file, missing_monitors
+from manage.configuration.sections import RESOURCES, object_id
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.objects import AgentSpec
+
+
+class DraftProblem(Struct, frozen=True):
+    """A validation error or warning. `object` is empty if it concerns the whole configuration."""
+
+    object: str
+    severity: str
+    """Either `error` or `warning`."""
+    text: str
+    code: str
+
+
+def agents_in(view: DraftedConfiguration) -> list[AgentSpec]:
+    """Return the agents of the resources that a draft changes."""
+    found = [agent_of(view.copy, parse_element(each)) for name in view.names for each in view.copy.find_all(name)]
+    return list(dict.fromkeys(agent for agent in found if agent is not None))
+
+
+def problems_of(view: DraftedConfiguration, agents: KnownAgents, *, live: bool) -> list[DraftProblem]:
+    """Return the problems that a draft introduces, errors first. With `live`, a missing agent is an error."""
+    reports: list[Report] = []
+    if view.names:
+        reports = check_for_cluster(view.copy, agents, known_locally) if live else check_for_file(view.copy)
+        reports += missing_monitors(view.copy, whole=False) if live else []
+    found = [*masks_left(view.copy), *problems(view.copy, True, reports)]
+    owners = _owners(view.copy) if found else {}
+    told = (DraftProblem(owners.get(each.id, ""), each.severity, _sentence(each, owners), each.code) for each in found)
+    return sorted(dict.fromkeys(told), key=lambda each: each.severity != "error")
+
+
+def _sentence(report: Report, owners: dict[str, str]) -> str:
+    """Return a problem's message, omitting the object's name if the page already shows it."""
+    return report.text if report.id in owners else report.sentence()
+
+
+def _owners(copy: WorkingCopy) -> dict[str, str]:
+    """Map each XML ID to the configuration object that contains it."""
+    found: dict[str, str] = {}
+    for element in copy.objects():
+        name = object_id(element)
+        found.setdefault(element.get("id", ""), name)
+        for part in children(element):
+            if part.tag not in RESOURCES:
+                for inner in descendants(part):
+                    found.setdefault(inner.get("id", ""), name)
+    found.pop("", None)
+    return found

@@ -1,0 +1,35 @@
+"""Merges a node's cluster log and console journal for a time range."""
+
+from __future__ import annotations
+
+from heapq import merge
+
+from msgspec.structs import replace
+
+from console.history.node_archive import Missing, NodeArchive
+from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.history.log_window import WINDOW_BYTES, Window, read_window
+
+
+def read_entries(
+    archive: NodeArchive, since: float, until: float, *, most: int = WINDOW_BYTES, everything: bool = True
+) -> tuple[Window, list[Missing]]:
+    """Return a node's log entries in time order, and any missing data.
+
+    Raise Failure if the cluster log is unreadable.
+    """
+    try:
+        window = read_window(archive.logs, archive.node, since, until, archive.zone, most=most, everything=everything)
+    except OSError as error:
+        raise Failure(
+            exit_codes.NO_INPUT, f"cannot read the log of {archive.node}: {error.strerror or 'timed out'}"
+        ) from None
+    missing = [] if archive.logs else [Missing(archive.node, "no log was found")]
+    try:
+        own = read_window(
+            archive.console, archive.node, window.since, until, archive.zone, most=most, everything=everything
+        )
+    except (Failure, OSError):
+        return window, missing  # There is no journal without systemd. The cluster log also records changes.
+    return replace(window, entries=[*merge(window.entries, own.entries, key=lambda entry: entry.at)]), missing

@@ -1,0 +1,144 @@
+"""Actions that undo one configuration change or roll back to an earlier version."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+from cib.errors import CibError
+from console.actions.catalogue import ActionDefinition, Order, ProgressCallback
+from console.actions.configuration_backend import WithoutStatus
+from console.history.versions import Version
+from ipc import exit_codes
+from manage.actions.editing import read_copy
+from manage.actions.undo import conflicting_names, revert_change, undo_conflicts, with_current_secrets
+from manage.backend import Backend
+from manage.common.failure import Failure
+from manage.configuration.archived_versions import load_configuration_from
+from manage.configuration.commit import commit
+from manage.language.secret_values import MASK
+
+UNDO_VERSION, ROLL_BACK = "version.take-back", "version.go-back"
+"""The undo and rollback actions. Their target is a version number."""
+KEPT_MAX, KEPT_CHARACTERS_MAX = 50, 32 << 20
+"""Limits on the versions cached for undo. A user must open an evicted version again."""
+NAMED_MAX = 20
+
+
+class Documents(Struct, frozen=True):
+    """A configuration version and its predecessor, as XML without the status section."""
+
+    version: Version
+    before: str
+    """The previous configuration. Empty if it was not archived."""
+    after: str
+    masked: bool = False
+    """Whether secrets are masked, as they are in data from another node."""
+    hidden: list[str] = []
+    """The objects in which this version changed a masked secret."""
+
+
+class InTheWay(Struct, frozen=True):
+    """An object that was modified again later, which prevents undoing an earlier change alone."""
+
+    object: str
+    by: list[Version]
+    """The later versions that mention the object, newest first."""
+
+
+def clashes(found: Documents, current: bytes, later: Sequence[Version]) -> list[InTheWay]:
+    """Return the conflicts that prevent undoing a change. Raises Failure."""
+    if not found.before:
+        return []
+    before, after = _texts(found, current)
+    try:
+        names = [name for clash in undo_conflicts(current, before, after) for name in conflicting_names(clash)]
+    except CibError as error:
+        raise Failure(error.rc, error.text, error.details) from None
+    return [InTheWay(name, [one for one in later if _is_about(one, name)]) for name in names]
+
+
+def _is_about(version: Version, name: str) -> bool:
+    word = re.compile(rf"(?<![\w.-]){re.escape(name)}(?![\w.-])")
+    return any(word.search(each) for each in version.changed)
+
+
+def _texts(found: Documents, current: bytes) -> tuple[bytes, bytes]:
+    before, after = found.before.encode(), found.after.encode()
+    if found.masked:
+        return with_current_secrets(before, current), with_current_secrets(after, current)
+    return before, after
+
+
+class RollbackActions:
+    """Provides undo and rollback actions for the versions that each user has recently viewed."""
+
+    def __init__(self) -> None:
+        self._known: dict[tuple[str, str], tuple[Documents, tuple[Version, ...]]] = {}
+
+    def keep(self, user: str, found: Documents, later: Sequence[Version]) -> None:
+        """Cache a version so that the user can undo or restore it. `later` lists the subsequent versions."""
+        self._known.pop((user, found.version.version), None)
+        self._known[user, found.version.version] = found, tuple(later)
+        while len(self._known) > KEPT_MAX or (len(self._known) > 1 and self._size() > KEPT_CHARACTERS_MAX):
+            self._known.pop(next(iter(self._known)), None)
+
+    def _size(self) -> int:
+        return sum(len(found.before) + len(found.after) for found, _ in self._known.values())
+
+    def kind(self, order: Order, user: str) -> ActionDefinition:
+        """Return the definition of an undo or rollback.
+
+        Raise Failure unless the user has recently viewed the version.
+        """
+        known = self._known.get((user, order.name))
+        if known is None:
+            text = f"review version '{order.name}' first, at /history/versions/{order.name}"
+            raise Failure(exit_codes.NO_SUCH, text)
+        found, later = known
+        return _undo_action(found) if order.action == UNDO_VERSION else _rollback_action(found, later)
+
+
+def _undo_action(found: Documents) -> ActionDefinition:
+    version = found.version
+    if not found.before:
+        text = f"cannot undo version {version.version}: the previous configuration is no longer archived"
+        raise Failure(exit_codes.NO_SUCH, text)
+    if found.masked and found.hidden:
+        text = (
+            f"this version changed a password of {', '.join(found.hidden)}, which is only available on "
+            f"{version.kept_by[0]}"
+        )
+        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text, ("Undo the change in the console of that node.",))
+
+    def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+        backend = WithoutStatus(backend)
+        revert_change(backend, *_texts(found, backend.read()))
+        if version.skipped:
+            tell(f"This undoes all changes between versions {version.followed} and {version.version}.")
+
+    about = ", ".join(version.changed[:3]) or "the change"
+    return ActionDefinition("Undo this change", f"Undo: {about} (version {{}})", "", work)
+
+
+def _rollback_action(found: Documents, later: Sequence[Version]) -> ActionDefinition:
+    def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+        backend = WithoutStatus(backend)
+        data = found.after.encode()
+        if found.masked:
+            data = with_current_secrets(data, backend.read())
+            if f'"{MASK}"'.encode() in data:
+                text = "this version contains old passwords: roll back in the console of the node that archived it"
+                raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
+        copy = read_copy(backend)
+        load_configuration_from(copy, data, f"version {found.version.version}")
+        commit(copy, backend)
+        for one in later[:NAMED_MAX]:
+            who = f" by {one.user}" if one.user else ""
+            tell(f"Also undone: {', '.join(one.changed) or 'an unnamed change'}{who} ({one.version})")
+        if len(later) > NAMED_MAX:
+            tell(f"And {len(later) - NAMED_MAX} more.")
+
+    return ActionDefinition("Roll back to this version", "Roll back to version {}", "", work)

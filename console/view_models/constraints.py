@@ -1,0 +1,57 @@
+"""View models for the list of constraints."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from cib.tree.xml import Element
+from console.snapshot import Snapshot
+from manage.actions.move_constraints import leftovers
+from manage.configuration.references import constraints_of
+from manage.configuration.sections import kind_of
+from manage.configuration.show import text_of
+
+ROWS_MAX = 500
+_NAMING = ("first", "then", "rsc", "with-rsc")
+
+
+class Constraint(Struct, frozen=True):
+    """One row in the list of constraints."""
+
+    id: str
+    kind: str
+    """The constraint type: location, colocation, order or rsc_ticket."""
+    resources: tuple[str, ...]
+    """The resources that the constraint refers to."""
+    text: str
+    """The constraint in crm syntax."""
+    is_left_over: bool
+    """Whether a move or ban created the constraint."""
+
+
+class Constraints(Struct, frozen=True):
+    """The first 500 matching constraints and the total number of matches."""
+
+    constraints: list[Constraint]
+    total: int
+
+
+def constraints(picture: Snapshot, text: str = "") -> Constraints:
+    """Return the constraints whose ID, type, node or resources contain `text`. Raises Failure."""
+    copy = picture.copy
+    fitting = [
+        each
+        for each in constraints_of(copy.root)
+        if text.lower() in " ".join((each.get("id", ""), kind_of(each), each.get("node", ""), *_named(each))).lower()
+    ]
+    left = {each.constraint for each in leftovers(copy)}
+    rows = [
+        Constraint(each.get("id", ""), kind_of(each), _named(each), text_of(copy, [each]), each.get("id") in left)
+        for each in fitting[:ROWS_MAX]
+    ]
+    return Constraints(rows, len(fitting))
+
+
+def _named(constraint: Element) -> tuple[str, ...]:
+    names = (*(constraint.get(name) for name in _NAMING), *(each.get("id") for each in constraint.iter("resource_ref")))
+    return tuple(dict.fromkeys(name for name in names if name))

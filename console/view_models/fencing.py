@@ -1,0 +1,195 @@
+"""View models for the Fencing page: unclean nodes, fence devices and fencing history."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.configuration import cluster_options, fencing_devices
+from console.actions.definitions import Order
+from console.snapshot import Snapshot
+from console.view_models.buttons import Choice, choices
+from console.view_models.findings import Trouble, problems_of
+from console.view_models.resources import Row, failures_by_resource, row_of
+from crmd.recorded.fencer_adapter import devices_of
+from manage.configuration.fencing_check import fencing_device_sets
+from manage.status.model import ClusterStatus, FencingView, NodeView, ResourceView
+from stonith.device import Device, is_same_node
+from stonith.events import DevicesChanged
+from stonith.host_mapping import static_names
+from stonith.messages import CLUSTER, MANUAL, FencingState
+from stonith.topology import UnreadableLevel, levels_for
+
+HISTORY_MAX = 50
+
+
+class Attempt(Struct, frozen=True):
+    """One fencing attempt. Times are in seconds since the epoch."""
+
+    target: str
+    at: int
+    """The completion time, or the request time of a pending attempt. 0 if unknown."""
+    state: FencingState
+    text: str
+    """A description of the attempt, including the device."""
+    reason: str
+    """The failure reason, if one is known."""
+    wanted: str
+    """The requester or the cause of the fencing."""
+
+
+class Lost(Struct, frozen=True):
+    """An unclean node. Its resources cannot start elsewhere until it has been fenced."""
+
+    name: str
+    state: str
+    is_heard: bool
+    """Whether the node is still online, for example after a failed stop."""
+    waits: tuple[str, ...]
+    """The recovery steps that are waiting for the node to be fenced."""
+    attempts: tuple[Attempt, ...]
+    """The attempts since the last successful fencing, newest first."""
+    reached_by: tuple[str, ...]
+    choices: list[Choice]
+
+    @property
+    def counted_attempts(self) -> list[tuple[Attempt, int]]:
+        """Return the attempts with repeated failures merged; see `_counted`."""
+        return _counted(self.attempts)
+
+
+class Reach(Struct, frozen=True):
+    """The devices that can fence a node."""
+
+    node: str
+    state: str
+    levels: tuple[tuple[str, ...], ...]
+    """The fencing levels in the order in which they are tried. All devices in a level must succeed."""
+    has_levels: bool
+    """Whether a fencing topology is configured. If not, any one device is sufficient."""
+    trouble: str = ""
+
+
+class DeviceRow(Struct, frozen=True):
+    """The status and targets of a fence device."""
+
+    resource: Row
+    nodes: tuple[str, ...]
+    """The configured targets. Empty if the device is queried for them."""
+
+
+class Fencing(Struct, frozen=True):
+    """The fencing configuration, status and history of the cluster."""
+
+    enabled: bool
+    lost: list[Lost]
+    nodes: list[Reach]
+    devices: list[DeviceRow]
+    by_watchdog: bool
+    """Whether isolated nodes also reset themselves with a watchdog."""
+    history: list[Attempt]
+    choices: list[Choice]
+    findings: list[Trouble]
+    """The problems that the health check of fencing reports."""
+
+    @property
+    def earlier(self) -> list[tuple[Attempt, int]]:
+        """Return the history without the attempts that are listed under a lost node; see `_counted`."""
+        listed = {attempt for node in self.lost for attempt in node.attempts}
+        return _counted(attempt for attempt in self.history if attempt not in listed)
+
+
+def _counted(attempts: Iterable[Attempt]) -> list[tuple[Attempt, int]]:
+    """Merge consecutive identical failures for a node into the newest one, and return each attempt with its count."""
+    groups: list[list[Attempt]] = []
+    latest: dict[str, list[Attempt]] = {}
+    for attempt in attempts:
+        group = latest.get(attempt.target)
+        if group is None or not attempt.state.failed or replace(attempt, at=group[0].at) != group[0]:
+            group = latest[attempt.target] = []
+            groups.append(group)
+        group.append(attempt)
+    return [(group[0], len(group)) for group in groups]
+
+
+def fencing(picture: Snapshot) -> Fencing:
+    """Build the content of the Fencing page. Raises Failure."""
+    status, document = picture.brief_status, picture.reading.document
+    configured = devices_of(document, concurrent=True)
+    known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
+    reaches = [_reach(node, configured) for node in status.nodes if node.kind != "guest"]
+    by_node = {reach.node: tuple(dict.fromkeys(name for level in reach.levels for name in level)) for reach in reaches}
+    counts = failures_by_resource(picture.status)
+    views: dict[str, ResourceView] = {}
+    for view in picture.status.resources:
+        views |= {each.id: each for each in view.primitives()}
+    test = [Order("cluster.fence-test")] if known and picture.reading.live is not None else []
+    return Fencing(
+        enabled=status.summary.fencing_enabled,
+        lost=[_lost(picture, node, by_node.get(node.name, ())) for node in status.nodes if node.unclean],
+        nodes=reaches,
+        devices=[
+            DeviceRow(row_of(views[each.id], counts), tuple(dict.fromkeys(static_names(each))))
+            for each in known
+            if each.id in views
+        ],
+        by_watchdog=bool(cluster_options(document).watchdog_timeout_ms),
+        history=[_attempt(record) for record in status.fencing[:HISTORY_MAX]],
+        choices=choices(picture, iter(test)),
+        findings=problems_of(picture, "fencing"),
+    )
+
+
+def _lost(picture: Snapshot, node: NodeView, reached_by: tuple[str, ...]) -> Lost:
+    status = picture.brief_status
+    orders = [Order("node.fence", node.name)]
+    if not node.online:
+        orders.insert(0, Order("node.confirm-off", node.name))
+    live = picture.reading.live is not None and node.kind != "guest"
+    return Lost(
+        node.name,
+        node.state,
+        node.online,
+        tuple(_waiting(picture, node.name)),
+        tuple(_attempt(record) for record in _since_last_success(status, node.name)),
+        reached_by,
+        choices(picture, iter(orders if live else [])),
+    )
+
+
+def _waiting(picture: Snapshot, node: str) -> Iterator[str]:
+    """Yield the failovers that are waiting for a node to be fenced."""
+    for change in picture.summary.resources:
+        if change.origin == node and change.destination not in (None, node):
+            yield f"{change.resource} starts on {change.destination}"
+
+
+def _since_last_success(status: ClusterStatus, node: str) -> Iterator[FencingView]:
+    for record in status.fencing:
+        if is_same_node(record.target, node):
+            if record.has_fenced:
+                return
+            yield record
+
+
+def _attempt(record: FencingView) -> Attempt:
+    by = f" by {record.device}" if record.device else ""
+    by += f" on {record.executed_by}" if record.executed_by and record.device != MANUAL else ""
+    what = "powered on" if record.action == "on" else "fenced"
+    if record.device == MANUAL:
+        text = f"{record.target} was manually confirmed as powered off"
+    else:
+        text = f"{record.target} {record.state.verb} {what}{by}"
+    wanted = record.why or (f"requested by {record.client} on {record.origin}" if record.client != CLUSTER else "")
+    at = record.when or record.asked
+    return Attempt(record.target, at, record.state, text, "" if record.state.succeeded else record.reason, wanted)
+
+
+def _reach(node: NodeView, configured: DevicesChanged) -> Reach:
+    try:
+        mine = levels_for(node.name, configured.levels)
+    except UnreadableLevel as error:
+        return Reach(node.name, node.state, (), has_levels=True, trouble=str(error))
+    return Reach(node.name, node.state, fencing_device_sets(configured, node.name), has_levels=mine is not None)

@@ -1,0 +1,133 @@
+"""View models for incidents and availability. Times are in seconds since the epoch."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from console.snapshot import Snapshot
+from console.view_models.findings import OFF
+from crmd.incidents.records import Incident
+from manage.history.incidents import Availability, Incidents, availability, describe_incident, format_bounds
+from manage.history.transition_summary import listed
+from manage.status.finding import RISK, WRONG
+from pengine.causes.incident_events import Occurrence
+
+INCIDENTS_MAX = 200
+
+
+class Away(Struct, frozen=True):
+    """The downtime of one service during an incident."""
+
+    service: str
+    how_long: str
+    """The minimum and maximum downtime as display text."""
+    back_on: tuple[str, ...]
+    is_over: bool
+    ended: float | None = None
+    """When the outage ended, or null if it is ongoing."""
+
+
+class IncidentView(Struct, frozen=True):
+    """An incident with its cause, events and service downtime."""
+
+    id: int
+    """The start time in milliseconds, which identifies the incident."""
+    began: float
+    ended: float | None
+    """The end time, or null if the incident is ongoing."""
+    level: str
+    """The display level: off if planned, wrong if ongoing, otherwise risk."""
+    cause: str
+    text: str
+    """A description of the whole incident."""
+    steps: list[tuple[float, str, int]]
+    """The time, description and repeat count of each event."""
+    away: list[Away]
+    left: list[str]
+    """The tasks that remained when the incident ended."""
+    seen_by: list[str]
+    events: list[Occurrence]
+    """The code and fields of each step. The first is the cause."""
+
+    @property
+    def impact(self) -> str:
+        """Summarise the downtime in a few words. Ongoing outages take precedence."""
+        if down := {each.service for each in self.away if not each.is_over}:
+            return f"{len(down)} services are still down" if len(down) > 1 else f"{down.pop()} is still down"
+        if not self.away:
+            return "No downtime" if self.ended else "No downtime so far"
+        if (count := len({each.service for each in self.away})) > 1:
+            return f"{count} services were down"
+        extent = f"{len(self.away)} times" if self.away[1:] else f"for {self.away[0].how_long}"
+        return f"{self.away[0].service} was down {extent}"
+
+    @property
+    def timeline(self) -> list[tuple[float, str, int]]:
+        """Return `steps` merged with the ends of outages. Recoveries in the same second and place share an entry."""
+        recoveries: dict[tuple[int, tuple[str, ...]], list[tuple[float, str]]] = {}
+        for each in self.away:
+            if each.ended:
+                recoveries.setdefault((int(each.ended), each.back_on), []).append((each.ended, each.service))
+        entries = list(self.steps)
+        for (_, nodes), ends in recoveries.items():
+            result = f"recovered on {listed(nodes)}" if nodes else "stopped on request"
+            entries.append((max(ends)[0], f"{listed(name for _, name in ends)} {result}", 1))
+        return sorted(entries, key=lambda entry: entry[0])
+
+
+class Record(Struct, frozen=True):
+    """The incidents and service availability in a time range."""
+
+    since: float
+    until: float
+    incidents: list[IncidentView]
+    """Up to 200 incidents, newest first."""
+    total: int
+    availability: list[Availability]
+    """The availability of each service that had an outage."""
+    missing: dict[str, str]
+    """The nodes that could not be queried, each with the reason."""
+
+
+def last_incidents(picture: Snapshot) -> list[IncidentView]:
+    """Return the most recent incidents, newest first."""
+    return (
+        [incident_view(each, picture.at * 1000) for each in picture.contact.incidents]
+        if picture.contact is not None
+        else []
+    )
+
+
+def record(found: Incidents, text: str = "") -> Record:
+    """Return the incidents and availability figures that contain the search string `text`."""
+    every = [incident_view(each, found.until) for each in reversed(found.incidents)]
+    fitting = [each for each in every if text.lower() in each.text.lower()]
+    figures = [each for each in availability(found, ()) if text.lower() in each.service.lower()]
+    return Record(found.since / 1000, found.until / 1000, fitting[:INCIDENTS_MAX], len(fitting), figures, found.missing)
+
+
+def incident_view(incident: Incident, now_ms: int) -> IncidentView:
+    """Convert an incident for display. Ongoing downtime is counted up to `now_ms`."""
+    level = OFF if incident.is_planned else RISK if incident.ended else WRONG
+    return IncidentView(
+        incident.began,
+        incident.began / 1000,
+        incident.ended / 1000 or None,
+        level,
+        incident.cause,
+        describe_incident(incident, now_ms),
+        [(step.at / 1000, step.text, step.times) for step in incident.steps],
+        [
+            Away(
+                each.service,
+                format_bounds(*each.bounds(0, now_ms)),
+                each.nodes,
+                bool(each.back_at),
+                each.back_at / 1000 or None,
+            )
+            for each in incident.outages
+        ],
+        incident.left,
+        incident.seen_by,
+        [step.event for step in incident.steps],
+    )

@@ -1,0 +1,143 @@
+"""View models for nodes: their state, resources and fence devices."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from console.snapshot import Snapshot
+from console.view_models.buttons import Choice, choices, for_node
+from console.view_models.findings import BUSY, OFF, Trouble, health
+from console.view_models.resources import Row, failures_by_resource, row_of
+from crmd.recorded.fencer_adapter import devices_of
+from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.common.language_errors import did_you_mean
+from manage.configuration.fencing_check import fencing_device_sets
+from manage.language.secret_values import shown
+from manage.status.finding import RISK, WELL, WRONG
+from manage.status.model import ClusterStatus, NodeView
+
+
+class Node(Struct, frozen=True):
+    """The summary of a node's state."""
+
+    name: str
+    kind: str
+    """The node type: cluster, remote or guest."""
+    state: str
+    """The node state as Pacemaker displays it."""
+    level: str
+    """The display level: wrong, risk, well, busy (joining or leaving) or off (its resource is stopped on request)."""
+    coordinator: bool
+    health: str
+    """The node health: green, yellow or red."""
+    resources: int
+    """The number of resources running on the node."""
+    failed: tuple[str, ...]
+    """The resources that have a fail count on the node."""
+    host: str = ""
+    """The node that hosts this guest node or container."""
+    absent: str = ""
+    """Why the cluster neither connects to this remote node nor fences it."""
+    unclean: bool = False
+    """Whether the node must be fenced before its resources can start elsewhere."""
+
+
+class Attribute(Struct, frozen=True):
+    """A node attribute. `expected` is the value that a ping resource sets with full connectivity, or null."""
+
+    name: str
+    value: str
+    expected: int | None
+
+
+class Capacity(Struct, frozen=True):
+    """One utilization attribute of a node. `has` is the configured capacity, or null."""
+
+    name: str
+    has: int | None
+    used: int
+    """The amount used by the resources running on the node."""
+
+
+class NodeDetails(Struct, frozen=True):
+    """A node with its findings, resources, attributes and available actions."""
+
+    node: Node
+    findings: list[Trouble]
+    resources: list[Row]
+    attributes: list[Attribute]
+    fenced_by: list[str]
+    """The devices that are configured to fence the node."""
+    fencing_enabled: bool
+    choices: list[Choice]
+    daemons: list[tuple[str, str]] = []
+    """The name and state of each daemon. For other nodes, only the states recorded in the CIB are known."""
+    utilization: list[Capacity] = []
+
+
+def nodes(picture: Snapshot) -> list[Node]:
+    """Return all nodes in configuration order. Raises Failure."""
+    return [_node(picture.brief_status, view) for view in picture.brief_status.nodes]
+
+
+def node_details(picture: Snapshot, name: str) -> NodeDetails:
+    """Return the details of a node. Raise Failure if it does not exist."""
+    status = picture.listing
+    view = next((each for each in status.nodes if each.name == name), None)
+    if view is None:
+        near = did_you_mean(name, [each.name for each in status.nodes])
+        raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
+    counts = failures_by_resource(status)
+    ways = fencing_device_sets(devices_of(picture.reading.document, concurrent=True), name)
+    fenced_by = list(dict.fromkeys(device for way in ways for device in way))
+    return NodeDetails(
+        _node(status, view),
+        [finding for finding in health(picture).findings if finding.node == name and not finding.resources],
+        [row_of(each, counts) for each in view.running if not each.internal],
+        [Attribute(each.name, shown(each.name, each.value), each.expected) for each in view.attributes],
+        fenced_by,
+        status.summary.fencing_enabled,
+        choices(picture, for_node(view, has_device=bool(fenced_by))),
+        _daemons(picture, view),
+        [Capacity(kind, *amounts) for kind, amounts in picture.utilization(name).items()],
+    )
+
+
+def _daemons(picture: Snapshot, view: NodeView) -> list[tuple[str, str]]:
+    contact = picture.contact
+    if contact is not None and contact.node == view.name and contact.messaging is not None and not contact.is_lost:
+        return [("heartbeat", contact.messaging.state), *contact.messaging.processes]
+    states = picture.reading.document.root.iterfind("status/node_state")
+    state = next((each for each in states if each.get("id") == view.id), None)
+    if state is None or view.kind != "cluster":
+        return []
+    is_member, has_controller = (state.get(name, "0") not in ("0", "false", "offline") for name in ("in_ccm", "crmd"))
+    controller = (
+        ("has joined" if state.get("join") == "member" else "is joining") if has_controller else ("is unreachable")
+    )
+    return [("heartbeat", "is a member" if is_member else "is unreachable"), ("crmd", controller)]
+
+
+def _node(status: ClusterStatus, view: NodeView) -> Node:
+    failed = [
+        history.resource
+        for node, histories in status.history if node is view
+        for history in histories if history.fail_count > 0
+    ]  # fmt: skip
+    return Node(
+        view.name, view.kind, view.state, _level(view), view.coordinator, view.health_colour,
+        sum(not each.internal for each in view.running), tuple(failed), view.host, view.absent, view.unclean,
+    )  # fmt: skip
+
+
+def _level(view: NodeView) -> str:
+    if view.is_unwanted and not (view.online or view.unclean):
+        return OFF
+    if view.standby and not (view.online or view.missing or view.standby_on_fail):
+        return RISK  # An offline node in standby indicates planned maintenance.
+    if view.unclean or not view.online or view.standby_on_fail:
+        return BUSY if view.pending and not view.unclean else WRONG
+    if view.pending or view.shutdown:
+        return BUSY
+    return RISK if view.standby or view.maintenance or view.health_colour != "green" else WELL

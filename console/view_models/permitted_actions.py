@@ -1,0 +1,61 @@
+"""Decides which actions to offer to a user whose ACL restricts writes."""
+
+from __future__ import annotations
+
+from cib.access.acls import Subject, may_change_status
+from cib.access.rights_summary import CONSTRAINTS, OPTIONS, STATUS
+from console.actions.definitions import Order
+from console.actions.node_actions import FENCING_ACTIONS
+from console.snapshot import Snapshot
+
+OPERATING = frozenset(
+    {
+        "resource.start", "resource.stop", "resource.restart", "resource.move", "resource.ban", "resource.clear",
+        "resource.promote", "resource.demote", "resource.cleanup", "resource.refresh", "node.standby", "node.online",
+    }
+)  # fmt: skip
+"""The actions that the predefined `operate` role allows."""
+_WRITTEN = {
+    "resource.move": CONSTRAINTS, "resource.ban": CONSTRAINTS, "resource.clear": CONSTRAINTS,
+    "resource.cleanup": STATUS, "resource.refresh": STATUS,
+    "node.forget-fencing": STATUS, "ticket": STATUS, "cluster.fence-test": STATUS,
+    "cluster": OPTIONS,
+}  # fmt: skip
+"""The CIB section that each action writes. Other actions write to their target object."""
+
+
+class AclSnapshot(Snapshot):
+    """A snapshot as presented to a user to whom ACLs apply."""
+
+    # A slot keeps the user out of `__dict__`, which is shared with the original snapshot.
+    __slots__ = ("subject",)
+    subject: Subject
+
+    def may_fence(self, node: str) -> bool:
+        """Evaluate the ACLs locally if the whole CIB is visible, since the controller then sends no permissions."""
+        if self.is_whole:
+            return may_change_status(self.reading.document, self.subject, node)
+        return super().may_fence(node)
+
+
+class OperatorSnapshot(AclSnapshot):
+    """A snapshot as presented to a user with the `operate` role."""
+
+
+def offers(picture: Snapshot, order: Order) -> bool:
+    """Return whether the viewer's ACL allows an action, as far as is known without attempting it."""
+    if isinstance(picture, OperatorSnapshot):
+        return order.action in OPERATING
+    if order.action in FENCING_ACTIONS:
+        return picture.may_fence(order.name)
+    part = picture.reading.part
+    if part is None:
+        return True
+    place = _WRITTEN.get(order.action) or _WRITTEN.get(order.action.partition(".")[0])
+    return set(part.writes).issuperset([place] if place else order.names)
+
+
+def why_not_configured(picture: Snapshot) -> str:
+    """Return the reason why the viewer cannot apply drafts, or "" if none is known."""
+    is_operated = isinstance(picture, OperatorSnapshot)
+    return picture.read_only or ("your operator role does not allow configuration changes" * is_operated)

@@ -1,0 +1,180 @@
+"""The graph of resources and constraints, split into connected components and limited in size.
+
+It shows the configuration that the viewer may read, not the scheduler's interpretation of it.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from graphlib import CycleError, TopologicalSorter
+from itertools import pairwise
+from typing import Literal
+
+from msgspec import Struct, field
+
+from cib.tree.xml import Element
+from cib.values.scalars import is_false, score_or
+from console.snapshot import Snapshot
+from console.view_models.resources import Row, rows
+from manage.configuration.references import constraints_of, references_of
+from manage.configuration.sections import kind_of
+from manage.configuration.show import text_of
+
+BOXES_MAX = 200
+COMPONENT_BOXES_MAX = 40
+COMPONENT_CONSTRAINTS_MAX = 80
+COMPONENT_EDGES_MAX = 120
+EdgeKind = Literal["order", "colocation", "anti-colocation", "set"]
+
+
+class GraphBox(Struct):
+    """A resource, or another object such as a tag or a constraint with resource sets."""
+
+    name: str
+    kind: str
+    top: str
+    """The enclosing group, or the box's own name."""
+    row: Row | None = None
+    notes: list[str] = field(default_factory=list)
+    """Labels for the location and ticket constraints of the resource."""
+    constraints: list[Element] = field(default_factory=list)
+
+
+class GraphEdge(Struct, frozen=True):
+    """A link from the earlier to the later resource of an order, or from a dependent resource to its primary."""
+
+    constraint: str
+    kind: EdgeKind
+    source: str
+    target: str
+
+
+class GraphComponent(Struct, frozen=True):
+    """Boxes that constraints or group membership connect, in start order where there is one."""
+
+    boxes: list[GraphBox]
+    edges: list[GraphEdge]
+    definitions: str
+    """The constraints in crm syntax, which are the text alternative to the drawing."""
+    is_truncated: bool
+
+
+class ResourceGraph(Struct, frozen=True):
+    """The components to draw. `omitted` counts the matching components that exceed the size limit."""
+
+    components: list[GraphComponent]
+    omitted: int
+
+
+def resource_graph(snapshot: Snapshot, text: str = "") -> ResourceGraph:
+    """Return the components in which a name contains `text`, each explored outwards from the match."""
+    boxes, edges = _read_graph(snapshot)
+    neighbours: dict[str, list[str]] = defaultdict(list)
+    for one, other in (*((box.name, box.top) for box in boxes.values()), *((e.source, e.target) for e in edges)):
+        neighbours[one].append(other)
+        neighbours[other].append(one)
+    matches = (name for name in boxes if text.lower() in name.lower())
+    components, visited, room, omitted = list[GraphComponent](), set[str](), BOXES_MAX, 0
+    for start in sorted(matches, key=lambda name: (name != text, not boxes[name].constraints)):
+        if start in visited:
+            continue
+        names = _breadth_first(start, neighbours, visited)
+        included = set(names[:COMPONENT_BOXES_MAX])
+        room -= len(included)
+        if room < 0:
+            omitted += 1
+            continue
+        members = [box for name, box in boxes.items() if name in included]
+        links = [edge for edge in edges if edge.source in included and edge.target in included]
+        components.append(_component(snapshot, members, links, is_truncated=len(names) > len(included)))
+    return ResourceGraph(components, omitted)
+
+
+def _breadth_first(start: str, neighbours: Mapping[str, list[str]], visited: set[str]) -> list[str]:
+    found = [start]
+    visited.add(start)
+    for name in found:
+        new = [other for other in dict.fromkeys(neighbours[name]) if other not in visited]
+        visited.update(new)
+        found.extend(new)
+    return found
+
+
+def _component(
+    snapshot: Snapshot, boxes: list[GraphBox], edges: list[GraphEdge], *, is_truncated: bool
+) -> GraphComponent:
+    constraints = list(dict.fromkeys(each for box in boxes for each in box.constraints))
+    return GraphComponent(
+        _in_start_order(boxes, edges),
+        edges[:COMPONENT_EDGES_MAX],
+        text_of(snapshot.copy, constraints[:COMPONENT_CONSTRAINTS_MAX]) if constraints else "",
+        is_truncated or len(edges) > COMPONENT_EDGES_MAX or len(constraints) > COMPONENT_CONSTRAINTS_MAX,
+    )
+
+
+def _in_start_order(boxes: list[GraphBox], edges: list[GraphEdge]) -> list[GraphBox]:
+    """Sort boxes by their order constraints, keeping groups together. A loop leaves the configuration order."""
+    tops = {box.name: box.top for box in boxes}
+    sorter: TopologicalSorter[str] = TopologicalSorter(dict.fromkeys(tops.values(), ()))
+    for edge in edges:
+        if edge.kind == "order" and tops[edge.source] != tops[edge.target]:
+            sorter.add(tops[edge.target], tops[edge.source])
+    try:
+        ordered = list(sorter.static_order())
+    except CycleError:
+        return boxes
+    return sorted(boxes, key=lambda box: ordered.index(box.top))
+
+
+def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge]]:
+    boxes, edges, top = dict[str, GraphBox](), list[GraphEdge](), ""
+    for row in rows(snapshot.listing):
+        top = top if row.depth else row.id
+        boxes[row.id] = GraphBox(row.id, row.kind, top, row)
+    root = snapshot.copy.root
+    # A clone or bundle has one box, which also stands for the resources inside it.
+    owners = {
+        inner.get("id", ""): outer.get("id", "")
+        for outer in root.iter("clone", "master", "bundle")
+        for inner in outer.iter("primitive", "group")
+    }
+    kinds = {each.get("id", ""): str(each.tag) for each in root.iter("tag", "template")}
+    for constraint in constraints_of(root):
+        names = [owners.get(each.name, each.name) for each in references_of(constraint)]
+        links = list(_edges(constraint, names))
+        if not names or any(edge.kind == "set" for edge in links):
+            names.append(constraint.get("id", ""))
+            kinds[names[-1]] = f"{kind_of(constraint)} constraint"
+        for name in dict.fromkeys(names):
+            box = boxes.setdefault(name, GraphBox(name, kinds.get(name, "unknown or hidden"), name))
+            box.constraints.append(constraint)
+            box.notes.extend(_notes(constraint))
+        edges += links
+    return boxes, edges
+
+
+def _edges(constraint: Element, names: list[str]) -> Iterator[GraphEdge]:
+    """Yield arrows for a pair or a simple sequence. Link other resource sets to a box for the constraint."""
+    identifier, sets = constraint.get("id", ""), constraint.findall("resource_set")
+    if constraint.tag == "rsc_order" and all(map(_is_sequence, (constraint, *sets))):
+        yield from (GraphEdge(identifier, "order", *pair) for pair in pairwise(names))
+    elif constraint.tag == "rsc_colocation" and not sets:
+        kind: EdgeKind = "anti-colocation" if score_or(constraint.get("score", "0")) < 0 else "colocation"
+        yield from (GraphEdge(identifier, kind, *pair) for pair in pairwise(names))
+    elif constraint.tag in ("rsc_order", "rsc_colocation"):
+        yield from (GraphEdge(identifier, "set", identifier, name) for name in names)
+
+
+def _is_sequence(element: Element) -> bool:
+    is_unordered = is_false(element.get("sequential")) or is_false(element.get("require-all"))
+    return not is_unordered and element.get("kind") != "Serialize"
+
+
+def _notes(constraint: Element) -> Iterator[str]:
+    if constraint.tag == "rsc_ticket":
+        yield f"Ticket: {constraint.get('ticket', '')}"
+    elif constraint.tag == "rsc_location":
+        node, role = constraint.get("node"), constraint.get("role", "Started")
+        label = "Location" if role == "Started" else f"{role} role"
+        yield f"{label}: {constraint.get('score', '')} on {node}" if node else f"{label}: by rule"

@@ -1,0 +1,325 @@
+"""Routes that preview, confirm and track actions, including the Fencing and patching pages.
+
+GET requests change nothing. Every step is a plain form or link, so the pages work without JavaScript.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Iterable
+from typing import TypeVar
+from urllib.parse import quote
+
+import msgspec
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, RedirectResponse, Response
+from starlette.routing import Route
+
+from cib.configuration import bundle_nodes
+from console.actions.action_queue import UNDO_JOB, WORKING, ActionQueue, Job, Shown
+from console.actions.catalogue import KINDS
+from console.actions.definitions import Order
+from console.page_thread import PageThread
+from console.snapshot import Snapshot
+from console.view_models.buttons import for_resource
+from console.view_models.fencing import Lost, fencing
+from console.view_models.patching import BEGIN, EMPTY, MOVING, patching
+from console.view_models.patching import Patching as Progress
+from console.view_models.resources import row_of
+from console.web.action_confirmation import PATIENCE_S, ConfirmationFlow, NotConfirmed, needs_login
+from console.web.error_responses import API, problem
+from console.web.layout_values import Head
+from console.web.pages import preview_url, render
+from console.web.request_bodies import body_of, form_of
+from console.web.request_context import RequestContext, context_of
+from ipc import exit_codes
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
+from manage.status.resource_location import find_views
+
+Result = TypeVar("Result")
+PROGRAM_S = 100.0
+"""How long an API request waits for a preview."""
+_ORDER_BYTES_MAX = 64 << 10
+_STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
+"""HTTP statuses by exit code. Other errors map to 422."""
+_WHERE = ("resource.move", "resource.ban")
+"""The actions whose preview page offers a choice of nodes."""
+_WAITS = "x-waits"
+"""The header with which a page polls whether its preview is ready."""
+
+
+class Consent(msgspec.Struct, forbid_unknown_fields=True):
+    """The confirmation of an action: the preview's `expect` token and, if required, the `confirm` text."""
+
+    expect: str
+    confirm: str = ""
+
+
+class ActionRoutes:
+    """The pages and API endpoints for previews, actions and jobs."""
+
+    def __init__(self, engine: PageThread, head: Head, order_queue: ActionQueue | None = None) -> None:
+        self._order_queue = order_queue or ActionQueue()
+        self._agreeing = ConfirmationFlow(engine, self._order_queue)
+        self._engine, self._head = engine, head
+
+    def routes(self) -> list[Route]:
+        screens = (FencingRoutes, PatchingRoutes)  # They share the action queue.
+        return [
+            *(route for screen in screens for route in screen(self._engine, self._head, self._order_queue).routes()),
+            Route("/act", self._show_preview, methods=["GET"]),
+            Route("/act", self._confirm, methods=["POST"]),
+            Route("/jobs/{name}", self._follow),
+            Route(f"{API}v1/previews", self._preview, methods=["POST"]),
+            Route(f"{API}v1/actions", self._act, methods=["POST"]),
+            Route(f"{API}v1/jobs/{{name}}", self._job),
+        ]
+
+    # --- pages
+
+    async def _show_preview(self, request: Request) -> Response:
+        """Show an action's preview and its confirmation form."""
+        given = dict(request.query_params)
+        if not given:
+            return RedirectResponse("/", 303)  # The user reloaded the response to a form.
+        why = given.pop("why", "")
+        order, visitor = _order(given | {"name": " ".join(request.query_params.getlist("name"))}), context_of(request)
+        if not order.names and order.action in KINDS and KINDS[order.action].takes_many:
+            return await self._engine.run(lambda: self._select_resources(request, order))
+        try:
+            self._order_queue.kind(order, visitor.user)
+            if _WAITS in request.headers:
+                return Response(status_code=204 if await self._agreeing.is_found(visitor, order) else 202)
+            shown = await self._agreeing.preview(visitor, order, PATIENCE_S)
+            if shown is None:
+                return self._without_waiting(order, visitor, why)
+        except Failure as failure:
+            error = failure
+            return await self._engine.run(lambda: self._refused(request, visitor.watcher.snapshot(), error))
+        found = shown
+        return await self._engine.run(
+            lambda: self._page(
+                request, visitor.watcher.snapshot(), "act.html",
+                shown=found, why=why, login_is_old=needs_login(visitor, found),
+                other_nodes=_node_alternatives(visitor.watcher.snapshot(), order),
+            )
+        )  # fmt: skip
+
+    def _select_resources(self, request: Request, order: Order) -> Response:
+        """Show the page for selecting the resources of a bulk action."""
+        picture = context_of(request).watcher.snapshot()
+        rows = [(each, for_resource(picture, each, has_failed=False)) for each in picture.brief_status.resources]
+        fitting = [row_of(view, {}) for view, orders in rows if _is_among(order.action, orders)]
+        return self._page(request, picture, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
+
+    def _without_waiting(self, order: Order, visitor: RequestContext, why: str) -> Response:
+        """Show the page that allows skipping a slow preview. It does not use the page thread, which may be busy."""
+        shown = self._order_queue.skip_preview(order, visitor.user)
+        return HTMLResponse(render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)))
+
+    async def _confirm(self, request: Request) -> Response:
+        """Start a confirmed action and redirect to its job, or back to the preview if it needs a new confirmation."""
+        form = await form_of(request)
+        try:
+            found = await self._agreeing.submit(request, form.get("expect", ""), form.get("confirm", ""), PATIENCE_S)
+        except NotConfirmed as missing:
+            return RedirectResponse(preview_url(missing.order, why=missing.why), 303)
+        except Failure as failure:
+            error = failure
+            return await self._engine.run(lambda: self._refused(request, context_of(request).watcher.snapshot(), error))
+        if isinstance(found, Job):
+            is_patching = form.get("then") == "patching"
+            return RedirectResponse(
+                f"/patching/{quote(found.order.name)}?job={found.id}" if is_patching else f"/jobs/{found.id}", 303
+            )
+        return RedirectResponse(preview_url(found.preview.order, why=found.why), 303)
+
+    async def _follow(self, request: Request) -> Response:
+        """Show the progress and result of a job."""
+
+        def make() -> Response:
+            visitor = context_of(request)
+            job = self._order_queue.job(request.path_params["name"], visitor.user)
+            picture = visitor.watcher.snapshot()
+            again = job.state == WORKING
+            return self._page(request, picture, "job.html", job=job, is_taking_back=_is_taking_back(job), again=again)
+
+        return await self._engine.run(make)
+
+    def _page(
+        self, request: Request, picture: Snapshot, template: str, status: int = 200, **values: object
+    ) -> HTMLResponse:
+        return HTMLResponse(render(template, place="/act", **self._head(picture, request), **values), status)
+
+    def _refused(self, request: Request, picture: Snapshot, error: Failure) -> Response:
+        """Show why an action was rejected."""
+        return self._page(request, picture, "refused.html", _STATUS.get(error.rc, 422), error=error)
+
+    # --- API
+
+    async def _preview(self, request: Request) -> Response:
+        order, visitor = await _decoded(request, Order), context_of(request)
+
+        async def shown() -> Shown:
+            self._order_queue.kind(order, visitor.user)
+            found = await self._agreeing.preview(visitor, order, PROGRAM_S)
+            if found is None:
+                raise Failure(exit_codes.TIMEOUT, f"the preview timed out after {PROGRAM_S:g} s")
+            return found
+
+        return await _json_response(request, shown())
+
+    async def _act(self, request: Request) -> Response:
+        given = await _decoded(request, Consent)
+        return await _json_response(request, self._agreeing.submit(request, given.expect, given.confirm, PROGRAM_S))
+
+    async def _job(self, request: Request) -> Response:
+        async def job() -> Job:
+            return self._order_queue.job(request.path_params["name"], context_of(request).user)
+
+        return await _json_response(request, job())
+
+
+async def _json_response(request: Request, work: Awaitable[Job | Shown]) -> Response:
+    try:
+        found = await work
+    except NotConfirmed as missing:
+        return problem(request.url.path, 403, missing.text)
+    except Failure as error:
+        return problem(request.url.path, _STATUS.get(error.rc, 422), error.text, "\n".join(error.details))
+    status = 409 if isinstance(found, Shown) and found.why else 200
+    return Response(msgspec.json.encode(found), status, media_type="application/json")
+
+
+def _node_alternatives(picture: Snapshot, order: Order) -> list[Order]:
+    """Return variants of a move or ban for the other eligible nodes."""
+    if order.action not in _WHERE:
+        return []
+    there = {node.name for view in find_views(picture.brief_status.resources, order.name) for node in view.running_on()}
+    left_out = {order.node, *there} if order.action == "resource.move" else {order.node}
+    usable = (node for node in picture.brief_status.nodes if node.online and not node.standby)
+    left_out.update(bundle_nodes(picture.reading.document))
+    return [Order(order.action, order.name, node.name) for node in usable if node.name not in left_out]
+
+
+def _is_among(action: str, orders: Iterable[Order]) -> bool:
+    return any(each.action == action for each in orders)
+
+
+def _is_taking_back(job: Job) -> bool:
+    return job.order.action == UNDO_JOB
+
+
+def _order(given: dict[str, str]) -> Order:
+    """Parse an action request from query parameters. Raises HTTPException."""
+    known = Order.__struct_fields__
+    unknown = sorted(set(given) - set(known))
+    if unknown or "action" not in given:
+        found = f"'{unknown[0]}'" if unknown else "no action"
+        raise HTTPException(400, f"Invalid action request: expected {', '.join(known)}, found {found}")
+    return Order(**given)
+
+
+async def _decoded(request: Request, kind: type[Result]) -> Result:
+    """Decode a JSON request body. Raises HTTPException."""
+    body = await body_of(request, _ORDER_BYTES_MAX)
+    try:
+        return from_json(body, kind)
+    except msgspec.MsgspecError as error:
+        raise HTTPException(400, f"Invalid request body: {error}") from None
+
+
+# The Fencing page.
+
+
+PLACE = "/fencing"
+
+
+class FencingRoutes:
+    """The page and API endpoint for fencing status and manual confirmation."""
+
+    def __init__(self, engine: PageThread, head: Head, order_queue: ActionQueue) -> None:
+        self._engine, self._head, self._order_queue = engine, head, order_queue
+
+    def routes(self) -> list[Route]:
+        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._get_json)]
+
+    async def _show(self, request: Request) -> Response:
+        visitor = context_of(request)
+
+        def make() -> str:
+            picture = visitor.watcher.snapshot()
+            found = fencing(picture)
+            shown = {lost.name: self._power_off_confirmation(lost, visitor) for lost in found.lost}
+            login_is_old = any(one is not None and needs_login(visitor, one) for one in shown.values())
+            head = self._head(picture, request)
+            return render("fencing.html", place=PLACE, **head, fencing=found, shown=shown, login_is_old=login_is_old)
+
+        return HTMLResponse(await self._engine.run(make))
+
+    async def _get_json(self, request: Request) -> Response:
+        found = await self._engine.run(lambda: msgspec.json.encode(fencing(context_of(request).watcher.snapshot())))
+        return Response(found, media_type="application/json")
+
+    def _power_off_confirmation(self, lost: Lost, visitor: RequestContext) -> Shown | None:
+        """Return the token for confirming a node as powered off, if the user may do so.
+
+        The page already shows the effects.
+        """
+        order = Order("node.confirm-off", lost.name)
+        if all(choice.order != order for choice in lost.choices):
+            return None
+        return self._order_queue.skip_preview(order, visitor.user)
+
+
+# Guided node patching.
+
+
+_NEXT = {BEGIN: "node.standby", EMPTY: "node.online"}
+"""The action offered at each patching step."""
+
+
+class PatchingRoutes:
+    """The page that guides a user through putting a node in standby, patching it and bringing it back."""
+
+    def __init__(self, engine: PageThread, head: Head, order_queue: ActionQueue) -> None:
+        self._engine, self._head, self._order_queue = engine, head, order_queue
+        self._agreeing = ConfirmationFlow(engine, self._order_queue)
+
+    def routes(self) -> list[Route]:
+        return [Route("/patching/{name}", self._show)]
+
+    async def _show(self, request: Request) -> Response:
+        visitor, name = context_of(request), request.path_params["name"]
+        found = await self._engine.run(lambda: patching(visitor.watcher.snapshot(), name))
+        job = self._job(request, found)
+        is_back = job is not None and job.order.action == "node.online" and found.step == BEGIN
+        shown, refused = None, ""
+        if found.step in _NEXT and not is_back and (job is None or job.state != WORKING):
+            try:
+                shown = await self._next(request, Order(_NEXT[found.step], found.node))
+            except Failure as error:
+                refused = error.text
+
+        def make() -> str:
+            head = self._head(visitor.watcher.snapshot(), request)
+            values = {"it": found, "job": job, "is_back": is_back, "shown": shown, "refused": refused}
+            again = found.step == MOVING or (job is not None and job.state == WORKING)
+            return render("patching.html", place="/nodes", again=again, **head, **values)
+
+        return HTMLResponse(await self._engine.run(make))
+
+    async def _next(self, request: Request, order: Order) -> Shown:
+        """Preview the next patching step. If that takes too long, allow confirming without a preview."""
+        visitor = context_of(request)
+        shown = await self._agreeing.preview(visitor, order, PATIENCE_S)
+        return shown or self._order_queue.skip_preview(order, visitor.user)
+
+    def _job(self, request: Request, found: Progress) -> Job | None:
+        """Return the job named in the query string, if it belongs to this user and node."""
+        try:
+            job = self._order_queue.job(request.query_params.get("job", ""), context_of(request).user)
+        except Failure:
+            return None
+        return job if job.order.name == found.node else None

@@ -1,0 +1,238 @@
+"""The REST API for drafts, which accepts JSON, crm syntax and XML."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+import msgspec
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import Response
+from starlette.routing import Route
+
+from console.actions.action_queue import Shown
+from console.drafts.draft import Draft
+from console.drafts.editing import EditTarget, open_object, save
+from console.drafts.removing import remove
+from console.drafts.store import APPLY
+from console.drafts.text_editing import add_lines, object_of
+from console.snapshot import Snapshot
+from console.web.action_confirmation import NotConfirmed
+from console.web.configuration import LINES, XML, etag, negotiated_response
+from console.web.draft_context import DraftContext
+from console.web.error_responses import API, path_of, problem
+from console.web.request_bodies import body_of
+from console.web.request_context import context_of
+from ipc import exit_codes
+from ipc.size_limits import CONFIGURATION_BYTES_MAX
+from ipc.transport.safe_decoding import from_json
+from manage.common.failure import Failure
+from manage.configuration.working_copy import WorkingCopy
+
+Result = TypeVar("Result")
+PROGRAM_S = 100.0
+"""How long an API request waits for a draft's preview."""
+DRAFTS = f"{API}v1/drafts"
+_ONE = f"{DRAFTS}/{{draft}}"
+_OBJECT = f"{_ONE}/objects/{{name}}"
+
+
+class Resolution(msgspec.Struct, forbid_unknown_fields=True):
+    """A request to resolve a conflict in a draft."""
+
+    name: str
+    whose: str
+    """The version to keep: `theirs` (the cluster's) or `yours` (the draft's)."""
+
+
+class Commit(msgspec.Struct, forbid_unknown_fields=True):
+    """A request to apply a draft, with the `expect` token from its preview."""
+
+    expect: str
+    confirm: str = ""
+    """The confirmation text, if the preview requires one."""
+    force: bool = False
+    """Whether to apply the draft despite validation errors."""
+
+
+class DraftApi:
+    """The API endpoints for creating, editing and applying drafts."""
+
+    def __init__(self, room: DraftContext) -> None:
+        self._room = room
+
+    def routes(self) -> list[Route]:
+        return [
+            self._room.route(DRAFTS, self._all, "GET"),
+            self._room.route(DRAFTS, self._begin, "POST"),
+            self._room.route(_ONE, self._get, "GET"),
+            self._room.route(_ONE, self._drop, "DELETE"),
+            self._room.route(_OBJECT, self._object, "GET"),
+            self._room.route(_OBJECT, self._put, "PUT"),
+            self._room.route(_OBJECT, self._remove, "DELETE"),
+            self._room.route(f"{_ONE}/lines", self._lines, "POST"),
+            self._room.route(f"{_ONE}/undo", self._undo, "POST"),
+            self._room.route(f"{_ONE}/redo", self._redo, "POST"),
+            self._room.route(f"{_ONE}/decide", self._decide, "POST"),
+            self._room.route(f"{_ONE}/changes", self._changes, "GET"),
+            self._room.route(f"{_ONE}/problems", self._problems, "GET"),
+            self._room.route(f"{_ONE}/effects", self._effects, "GET"),
+            self._room.route(f"{_ONE}/commit", self._commit, "POST"),
+        ]
+
+    async def _all(self, request: Request) -> Response:
+        """List the user's drafts."""
+        mine = await self._room.run(request, lambda picture: self._room.drafts.for_user(context_of(request).user))
+        return _json({"drafts": [{"id": each.name, "names": each.stage.names, "used": each.used} for each in mine]})
+
+    async def _begin(self, request: Request) -> Response:
+        """Create a draft from the crm syntax in the request body."""
+        text, user = await _text(request), context_of(request).user
+
+        def make(picture: Snapshot) -> str:
+            draft = Draft(user, picture.copy.base)
+            if text.strip():
+                draft.change(picture.copy.base, "text edit", lambda copy: add_lines(copy, text))
+            self._room.drafts.keep(draft)
+            return draft.name
+
+        request.path_params["draft"] = name = await self._room.run(request, make)
+        answer = await self._get(request)
+        answer.status_code = 201
+        answer.headers["location"] = f"{DRAFTS}/{name}"
+        return answer
+
+    async def _get(self, request: Request) -> Response:
+        """Return a draft with its changes, problems and conflicts."""
+        await self._room.preload_draft_agents(request)
+        return _json(await self._room.run(request, lambda picture: self._room.view_model(request, picture)))
+
+    async def _drop(self, request: Request) -> Response:
+        """Discard a draft."""
+        name, user = request.path_params["draft"], context_of(request).user
+        await self._room.run(request, lambda picture: self._room.drafts.drop(name, user))
+        return Response(status_code=204)
+
+    async def _object(self, request: Request) -> Response:
+        """Return an object in a draft as JSON, crm syntax or XML."""
+
+        def make(picture: Snapshot) -> Response:
+            copy = self._room.view(request, picture)[1].copy
+            return negotiated_response(request, copy, object_of(copy, request.path_params["name"]))
+
+        return await self._room.run(request, make)
+
+    async def _put(self, request: Request) -> Response:
+        """Set an object from crm syntax, XML or a JSON map of form fields."""
+        name, kind = request.path_params["name"], request.headers.get("content-type", "").partition(";")[0].strip()
+        views = {**dict.fromkeys(LINES, "text"), **dict.fromkeys(XML, "xml"), "application/json": "form"}
+        if kind not in views:
+            raise HTTPException(415, f"Unsupported content type '{kind}': expected one of {', '.join(views)}")
+        text = await _text(request)
+        given = _decoded(text, dict[str, str]) if views[kind] == "form" else {"text": text}
+
+        def work(copy: WorkingCopy) -> None:
+            if copy.find(name) is None and views[kind] == "text":
+                add_lines(copy, text)
+            else:
+                save(copy, open_object(copy, EditTarget(name), self._room.agents.lookup), views[kind], given)
+
+        return await self._change(request, name, work)
+
+    async def _remove(self, request: Request) -> Response:
+        """Delete an object in a draft."""
+        name = request.path_params["name"]
+        return await self._change(request, f"{name} removed", lambda copy: remove(copy, name))
+
+    async def _lines(self, request: Request) -> Response:
+        """Add or update objects, as `crm configure load update` does."""
+        text = await _text(request)
+        return await self._change(request, "text edit", lambda copy: add_lines(copy, text))
+
+    async def _change(self, request: Request, said: str, work: Callable[[WorkingCopy], None]) -> Response:
+        await self._room.run(request, lambda picture: self._room.draft(request).change(picture.copy.base, said, work))
+        return await self._get(request)
+
+    async def _undo(self, request: Request) -> Response:
+        """Undo the last edit of a draft."""
+        await self._room.run(request, lambda picture: self._room.draft(request).undo())
+        return await self._get(request)
+
+    async def _redo(self, request: Request) -> Response:
+        """Redo the last undone edit of a draft."""
+        await self._room.run(request, lambda picture: self._room.draft(request).redo())
+        return await self._get(request)
+
+    async def _decide(self, request: Request) -> Response:
+        """Resolve a conflict by keeping the cluster's or the draft's version."""
+        told = _decoded(await _text(request), Resolution)
+
+        def work(picture: Snapshot) -> None:
+            self._room.draft(request).decide(picture.copy.base, told.name, told.whose)
+
+        await self._room.run(request, work)
+        return await self._get(request)
+
+    async def _changes(self, request: Request) -> Response:
+        """Return the differences between a draft and the active configuration."""
+        await self._room.preload_draft_agents(request)
+        told = await self._room.run(request, lambda picture: self._room.view_model(request, picture))
+        return _json({"contradictions": told.contradictions, "objects": told.objects})
+
+    async def _problems(self, request: Request) -> Response:
+        """Return a draft's validation problems, errors first."""
+        await self._room.preload_draft_agents(request)
+        return _json({"problems": await self._room.run(request, lambda picture: self._room.problems(request, picture))})
+
+    async def _effects(self, request: Request) -> Response:
+        """Return a draft's preview and the `expect` token that confirms it."""
+        found = await self._room.effects(request, PROGRAM_S)
+        if found is None:
+            raise Failure(exit_codes.TIMEOUT, f"the preview timed out after {PROGRAM_S:g} s")
+        return _json(found)
+
+    async def _commit(self, request: Request) -> Response:
+        """Apply a draft. With `If-Match`, apply it only to that configuration version."""
+        told, wanted = _decoded(await _text(request), Commit), request.headers.get("if-match", "*")
+        agreement = self._room.order_queue.verify_token(told.expect, context_of(request).user)
+        if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:
+            raise Failure(
+                exit_codes.USAGE, "the 'expect' token does not belong to this draft: request the draft's effects again"
+            )
+        if (known := self._room.order_queue.existing_job(agreement)) is not None:
+            return _json(known)
+        await self._room.preload_draft_agents(request)
+
+        def check(picture: Snapshot) -> None:
+            if wanted not in ("*", etag(picture.copy)):
+                raise HTTPException(412, f"The configuration version is now {etag(picture.copy)}, not {wanted}")
+            errors = [each for each in self._room.problems(request, picture) if each.severity == "error"]
+            if errors and not told.force:
+                text = "the draft has validation errors: correct them, or set 'force' to apply it anyway"
+                raise Failure(exit_codes.DATA_ERROR, text, tuple(f"{each.object}: {each.text}" for each in errors))
+
+        await self._room.run(request, check)
+        try:
+            answer = await self._room.agreeing.submit(request, told.expect, told.confirm, PROGRAM_S)
+        except NotConfirmed as missing:
+            return problem(path_of(request), 403, missing.text)
+        return _json(answer, 409 if isinstance(answer, Shown) else 200)
+
+
+async def _text(request: Request) -> str:
+    try:
+        return (await body_of(request, CONFIGURATION_BYTES_MAX)).decode()
+    except UnicodeDecodeError as error:
+        raise HTTPException(400, f"The text is not UTF-8: {error.reason}") from None
+
+
+def _decoded(text: str, kind: type[Result]) -> Result:
+    try:
+        return from_json(text, kind)
+    except msgspec.MsgspecError as error:
+        raise HTTPException(400, f"Invalid request body: {error}") from None
+
+
+def _json(value: object, status: int = 200) -> Response:
+    return Response(msgspec.json.encode(value), status, media_type="application/json")

@@ -1,0 +1,70 @@
+"""The results of `crm cluster drill` for the console, annotated with regressions from the nightly drill."""
+
+from __future__ import annotations
+
+import os
+
+from msgspec import Struct
+
+from cib.document import Document
+from crmd.incidents.last_drill import Drilled
+from manage.drill import text
+from manage.drill.evidence import Evidence, with_readings
+from manage.drill.forecast import Forecaster, Loss, abbreviated_list
+from manage.drill.regressions import key_of
+from manage.status.finding import RISK, WELL, WRONG
+
+NICENESS = 10
+
+
+class LossRow(Struct, frozen=True):
+    """The predicted result of one failure scenario."""
+
+    title: str
+    loss: Loss
+    reasons: tuple[str, ...]
+    """The reasons for a warning or critical result."""
+    worse_at: int = 0
+    """When the nightly drill found that this result had become worse, or 0."""
+    cause: str = ""
+    """The change that made the result worse."""
+
+
+class Losses(Struct, frozen=True):
+    """The results of a failure drill, most severe first."""
+
+    level: str
+    sentence: str
+    """The overall verdict for single failures."""
+    state: str
+    """The CIB version on which the drill is based."""
+    at: int
+    rows: tuple[LossRow, ...]
+    notes: tuple[str, ...]
+    nightly_at: int
+    """The time of the last nightly drill, or 0 if unknown."""
+
+
+def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | None) -> Losses:
+    """Run the drill. Call this in a child process, because it permanently lowers the CPU priority. Raises Failure."""
+    os.nice(NICENESS)
+    if evidence.messaging is not None:
+        evidence = with_readings(evidence, document)
+    forecast = Forecaster(document, evidence, now).forecast()
+    earlier = {key_of(each): each for each in nightly.answers} if nightly is not None else {}
+    rows = []
+    for loss in forecast.losses:
+        was = earlier.get(key_of(loss))
+        worse = (was.worse_at, was.cause) if was is not None and was.level == loss.level else (0, "")
+        rows.append(LossRow(loss.title, loss, tuple(text.reasons(loss)), *worse))
+    level, sentence = _verdict([each for each in forecast.losses if each.kind != "pair"])
+    notes = tuple(text.footnotes(forecast))
+    return Losses(level, sentence, forecast.state, now, tuple(rows), notes, nightly.at if nightly is not None else 0)
+
+
+def _verdict(single: list[Loss]) -> tuple[str, str]:
+    if wrong := [each.title for each in single if each.level == WRONG]:
+        return WRONG, f"Not every service would survive the loss of {abbreviated_list(wrong)}"
+    if risks := [each.title for each in single if each.level == RISK]:
+        return RISK, f"Every service should survive any single failure, with warnings for {abbreviated_list(risks)}"
+    return (WELL, "Every service would survive any single failure") if single else (RISK, "No node is online")

@@ -1,0 +1,192 @@
+"""Converts haresources and the related ha.cf settings into the initial CIB configuration.
+
+Each line becomes a group that prefers the line's node. With `auto_failback on` or `legacy`, stickiness is 0 and the
+group fails back to that node. With `off`, stickiness is INFINITY and the group stays where it is.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+
+from cib.requests import Request
+from crmd.classic_import.fencing import FencingProblem, convert_line, only_on
+from crmd.classic_import.haresources import ResourceLine
+from crmd.classic_import.plan import (
+    ImportPlan,
+    OnlyOn,
+    PlannedGroup,
+    PlannedPreference,
+    PlannedPrimitive,
+    configuration_xml,
+)
+from crmd.classic_import.primitives import FindScript, KnowsStatus, convert
+from heartbeat.config.cib_import_settings import StonithLine
+from ipc.text.config_problems import Problem, render
+
+PREFERENCE = "100"
+"""The score of a group's preferred node. It beats stickiness 0 and loses to stickiness INFINITY."""
+MARK = "haresources-imported"
+"""The cluster property that records the import. It prevents a second import after all resources are deleted."""
+
+
+class LegacySettings(msgspec.Struct, frozen=True):
+    """The ha.cf settings that affect the import."""
+
+    config: Path
+    """The directory of ha.cf and haresources, for error messages."""
+    nodes: tuple[str, ...]
+    auto_failback: Literal["on", "off", "legacy"]
+    stonith: tuple[StonithLine, ...] = ()
+    stonith_files: Mapping[str, str] = {}
+    """The contents of the readable parameter files that `stonith` lines refer to."""
+
+
+class ImportRefused(ValueError):
+    """Raised if ha.cf or haresources cannot be imported. `problems` lists each error with its location."""
+
+    def __init__(self, problems: Sequence[Problem]) -> None:
+        super().__init__("\n".join(render(problem) for problem in problems))
+        self.problems = tuple(problems)
+
+
+def plan_import(
+    lines: Sequence[ResourceLine],
+    settings: LegacySettings,
+    find: FindScript,
+    knows_status: KnowsStatus = lambda name: True,
+) -> ImportPlan:
+    """Build the import plan, or raise `ImportRefused` with all errors."""
+    problems: list[Problem] = []
+    warnings: list[str] = []
+    unique = _unique_names()
+    groups: list[PlannedGroup] = []
+    constraints: list[PlannedPreference | OnlyOn] = []
+    for line in lines:
+        if line.node not in settings.nodes:
+            expected = "one of " + ", ".join(settings.nodes)
+            problems.append(
+                Problem(
+                    "error",
+                    settings.config / "haresources",
+                    line.line,
+                    "the node is not listed in ha.cf",
+                    line.node,
+                    expected,
+                )
+            )
+        found = [convert(resource, find, knows_status) for resource in line.resources]
+        members = tuple(msgspec.structs.replace(each.primitive, id=unique(each.base)) for each in found)
+        for resource, each in zip(line.resources, found, strict=True):
+            if each.warning:
+                problem = Problem("warning", settings.config / "haresources", resource.line, each.warning)
+                warnings.append(render(problem))
+        group = PlannedGroup(unique("group_" + _short(line.node, settings.nodes)), members)
+        groups.append(group)
+        name = unique(f"{group.id}_prefers_{_short(line.node, settings.nodes)}")
+        constraints.append(PlannedPreference(name, group.id, line.node, PREFERENCE))
+    devices = _devices(settings, unique, constraints, problems, warnings)
+    if problems:
+        raise ImportRefused(problems)
+    if not devices:
+        warnings.extend(_risks(groups))
+    return ImportPlan(
+        nodes=settings.nodes,
+        groups=tuple(groups),
+        devices=devices,
+        constraints=tuple(constraints),
+        properties=(("stonith-enabled", "true" if devices else "false"), (MARK, "true")),
+        stickiness="INFINITY" if settings.auto_failback == "off" else "0",
+        warnings=tuple(warnings),
+    )
+
+
+def requests(plan: ImportPlan) -> tuple[Request, ...]:
+    """Return a single request that writes the plan to the CIB, so that the import creates one version."""
+    return (Request("modify", section="configuration", xml=configuration_xml(plan), allow_create=True),)
+
+
+def describe(plan: ImportPlan) -> list[str]:
+    """Format the plan in crm shell syntax, one line per object."""
+    lines = [f"node {name}" for name in plan.nodes]
+    for primitive in [member for group in plan.groups for member in group.members] + list(plan.devices):
+        lines.append(f"primitive {primitive.id} {primitive.agent}")
+        if primitive.parameters:
+            lines[-1] += " params " + " ".join(f'{name}="{value}"' for name, value in primitive.parameters)
+        lines[-1] += "".join(
+            f" op {op.name} interval={op.interval} timeout={op.timeout}" for op in primitive.operations
+        )
+    lines += [f"group {group.id} {' '.join(member.id for member in group.members)}" for group in plan.groups]
+    for item in plan.constraints:
+        if isinstance(item, PlannedPreference):
+            lines.append(f"location {item.id} {item.resource} {item.score}: {item.node}")
+        else:
+            lines.append(f"location {item.id} {item.resource} rule -inf: #uname ne {item.node}")
+    lines.append("property " + " ".join(f"{name}={value}" for name, value in plan.properties))
+    lines.append(f"rsc_defaults resource-stickiness={plan.stickiness}")
+    return lines
+
+
+def _devices(
+    settings: LegacySettings,
+    unique: Callable[[str], str],
+    constraints: list[PlannedPreference | OnlyOn],
+    problems: list[Problem],
+    warnings: list[str],
+) -> tuple[PlannedPrimitive, ...]:
+    devices: list[PlannedPrimitive] = []
+    file = settings.config / "ha.cf"
+    for stonith in settings.stonith:
+        try:
+            found = convert_line(stonith.words, settings.stonith_files)
+        except FencingProblem as error:
+            problems.append(Problem("error", file, stonith.line, str(error), error.value, error.expected))
+            continue
+        device = msgspec.structs.replace(found.primitive, id=unique(found.base))
+        devices.append(device)
+        if found.only_from:
+            constraints.append(only_on(device, found.only_from))
+    return tuple(devices)
+
+
+def _risks(groups: Iterable[PlannedGroup]) -> list[str]:
+    """Return the warnings for an import without a fence device."""
+    shared = [
+        f"{member.id} ({dict(member.parameters).get('device', '')})"
+        for group in groups
+        for member in group.members
+        if member.type == "Filesystem"
+    ]
+    texts = [
+        "ha.cf has no stonith line, so fencing is off (stonith-enabled=false). An isolated node is "
+        "assumed to be down, and its services then run twice (split brain)"
+    ]
+    if shared:
+        texts.append(
+            f"without fencing, two nodes can mount {', '.join(shared)} at the same time, which corrupts "
+            "a shared disk; configure a fencing device"
+        )
+    return texts
+
+
+def _unique_names() -> Callable[[str], str]:
+    """Return a function that makes IDs unique by appending a number to repeated names."""
+    taken: dict[str, int] = {}
+
+    def unique(base: str) -> str:
+        name = base if re.match(r"[A-Za-z_]", base) else f"rsc_{base}"
+        taken[name] = taken.get(name, 0) + 1
+        if taken[name] == 1:
+            return name
+        return unique(f"{name}_{taken[name]}")
+
+    return unique
+
+
+def _short(node: str, nodes: Sequence[str]) -> str:
+    """Return the node's short host name for use in an ID, or its full name if the short one is ambiguous."""
+    short = node.partition(".")[0]
+    alone = sum(name.partition(".")[0] == short for name in nodes) <= 1
+    return re.sub(r"[^A-Za-z0-9_-]+", "_", short if alone else node)

@@ -1,0 +1,155 @@
+"""Performs the network I/O between this member's core and its remote nodes.
+
+Two kinds of traffic bypass the core: requests from tools on a remote node, and secret resource parameters.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING
+
+from cib.configuration import nodes
+from cib.document import Document
+from crmd.daemon.remote_node_stream import LinkStream, describe_connection_error
+from crmd.events import CloseLink, FromLink, Link, LinkEnded, OpenLink, OverLink
+from crmd.peer_messages import Order
+from crmd.remote_messages import MemberToMachine, Ordered, Secrets, ToolBytes
+from crmd.serving.remote_node_channels import MachineChannels, Serve
+from crmd.serving.remote_node_permissions import CERTIFICATE
+from crmd.serving.remote_node_validation import RemoteNodeMessage
+from ipc.access.secret_files import MARK, NoSecret, read_secret
+from ipc.files.node_directories import NodeDirectories
+from lrmd.messages import Operation
+
+if TYPE_CHECKING:
+    from crmd.daemon.remote_node_connector import RemoteNodeConnector
+
+
+@dataclass(slots=True)
+class _Open:
+    dialing: asyncio.Task[None]
+    unsent: list[MemberToMachine] = field(default_factory=list)
+    stream: LinkStream[RemoteNodeMessage] | None = None
+    tools: MachineChannels | None = None
+
+
+class RemoteNodeLinks:
+    """Manages the streams to remote nodes. No event is posted for a link after its `CloseLink` or `LinkEnded`."""
+
+    def __init__(
+        self,
+        directories: NodeDirectories,
+        document: Callable[[], Document],
+        post: Callable[[FromLink | LinkEnded], None],
+        serve: Serve,
+        broken: Callable[[BaseException], None],
+    ) -> None:
+        """Create the manager. `serve` handles tools on remote nodes, and `broken` receives unexpected exceptions."""
+        self._directories = directories
+        self._document = document
+        self._post = post
+        self._serve = serve
+        self._broken = broken
+        self._open: dict[Link, _Open] = {}
+        self._dialing: RemoteNodeConnector | None = None
+        self._certificates: dict[str, str] = {}
+        self._certificates_of: tuple[int, int] | None = None
+
+    def perform(self, effect: OpenLink | OverLink | CloseLink) -> None:
+        """Open a link, send on it or close it, without blocking."""
+        match effect:
+            case OpenLink(link):
+                self._open[link] = _Open(asyncio.create_task(self._dial(effect)))
+                self._open[link].dialing.add_done_callback(self._dialed)
+            case OverLink(link, message) if link in self._open:
+                self._send(self._open[link], message)
+            case CloseLink(link) if link in self._open:
+                self._open[link].dialing.cancel()
+                self._drop(link)
+
+    def replaced(self) -> None:
+        """Invalidate the cached certificates after the CIB was replaced, even if its version is the same."""
+        self._certificates_of = None
+
+    def close(self) -> None:
+        """Close all links. Resources on the remote nodes keep running."""
+        for link in list(self._open):
+            self.perform(CloseLink(link))
+
+    def _certificate(self, node: str) -> str:
+        document = self._document()
+        if (version := (document.version.admin_epoch, document.version.epoch)) != self._certificates_of:
+            remote = (each for each in nodes(document) if each.kind == "remote")
+            self._certificates = {each.uname: each.attributes.get(CERTIFICATE, "") for each in remote}
+            self._certificates_of = version
+        return self._certificates.get(node, "")
+
+    async def _dial(self, effect: OpenLink) -> None:
+        # Imported on demand, because most clusters have no remote nodes.
+        from crmd.daemon.remote_node_connector import RemoteNodeConnector, UntrustedRemoteNode  # noqa: PLC0415
+
+        link = effect.link
+        self._dialing = self._dialing or RemoteNodeConnector(self._directories.config)
+        certificate = self._certificate(link.node)
+        try:
+            stream = await self._dialing.dial(link.node, effect.address, certificate)
+        except UntrustedRemoteNode as error:
+            self._ended(link, str(error), stranger=True)
+            return
+        except OSError as error:
+            self._ended(link, describe_connection_error(error))
+            return
+        entry = self._open[link]
+        entry.stream = stream
+        tools = entry.tools = MachineChannels(
+            link.node, stream, self._serve, lambda: self._certificate(link.node) == certificate
+        )
+        while entry.unsent:
+            self._send(entry, entry.unsent.pop(0))
+        stream.begin(partial(self._on_message, link, tools), partial(self._ended, link))
+
+    def _dialed(self, task: asyncio.Task[None]) -> None:
+        if not task.cancelled() and (error := task.exception()) is not None:
+            self._broken(error)
+
+    def _send(self, entry: _Open, message: MemberToMachine) -> None:
+        if entry.stream is None:
+            entry.unsent.append(message)
+            return
+        if isinstance(message, Ordered) and isinstance(message.message, Order):
+            operation = message.message.operation
+            if MARK in operation.parameters.values():
+                entry.stream.send(self._secrets_for(operation))
+        entry.stream.send(message)
+
+    def _secrets_for(self, operation: Operation) -> Secrets:
+        """Return the operation's secret parameters.
+
+        Missing secrets are omitted, and the remote executor reports them.
+        """
+        resource, values = operation.secrets_of or operation.resource, {}
+        for name in (name for name, value in operation.parameters.items() if value == MARK):
+            with contextlib.suppress(NoSecret):
+                values[name] = read_secret(self._directories, resource, name)
+        return Secrets(resource, values)
+
+    def _on_message(self, link: Link, tools: MachineChannels, message: RemoteNodeMessage) -> None:
+        if isinstance(message, ToolBytes):
+            tools.receive(message)
+        else:
+            self._post(FromLink(link, message))
+
+    def _ended(self, link: Link, reason: str, *, stranger: bool = False) -> None:
+        self._drop(link)
+        self._post(LinkEnded(link, reason, stranger))
+
+    def _drop(self, link: Link) -> None:
+        entry = self._open.pop(link)
+        if entry.stream is not None:
+            entry.stream.close()
+        if entry.tools is not None:
+            entry.tools.end()

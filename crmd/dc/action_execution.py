@@ -1,0 +1,664 @@
+"""Executes the actions of transitions on the DC and processes their results.
+
+Three rules make this safe:
+
+1. A result is written to the CIB before it confirms an action.
+2. An action that requires a node to be down waits until the fencing has succeeded and is recorded.
+3. No action starts if it depends on an operation in flight, even one from an aborted transition or an earlier DC.
+
+The DC waits for quick operations. During a slow operation it schedules only the unrelated resources, and it runs the
+scheduler again when the operation finishes.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from cib.requests import Request
+from cib.values.attribute_names import failures_of
+from cib.values.scalars import INFINITY
+from crmd.dc.abort_reasons import Due
+from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FencingRequests
+from crmd.dc.fencing_status import ClusterFencingStatus
+from crmd.dc.in_flight_load import Load
+from crmd.dc.inherited_operations import InheritedOperations
+from crmd.dc.join import Join
+from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
+from crmd.dc.pending_operations import InFlightOperation, under_way_since
+from crmd.dc.remote import containers
+from crmd.dc.remote.containers import NodeReport
+from crmd.dc.remote.graph_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
+from crmd.dc.remote.routes import Routes
+from crmd.dc.remote.session import LinkLost
+from crmd.dc.result_verdict import FailureOffsets, Judgement, describe_result, is_inconclusive_probe, judge
+from crmd.dc.results import ResultIntake
+from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
+from crmd.dc.transition_backoff import Repetition
+from crmd.dc.transition_log import action_fields, transition_ended
+from crmd.outbox import Outbox, take
+from crmd.peer_messages import (
+    LEFT_RUNNING,
+    REMOTE_NODES,
+    CancelOrder,
+    ForgetOrder,
+    LeaveOrder,
+    Order,
+    OrderDone,
+    Recorded,
+    Term,
+    result_key,
+)
+from crmd.recorded import remote_states
+from crmd.recorded.cib_view import CibView
+from crmd.recorded.graph_actions import (
+    RSC_OP,
+    TransitionKey,
+    is_cancel,
+    is_delete,
+    leaves_unmonitored,
+    meta,
+    operation_of,
+    probes_promotable,
+)
+from crmd.recorded.remote_states import Container
+from crmd.recorded.resource_cleanup import clear_last_failure, delete_resource_state
+from crmd.timers import Timer, TimerOwner
+from ipc.time_units import Milliseconds
+from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
+from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph
+
+PATIENCE_TIMER = Timer(TimerOwner.DC, "patience")
+PATIENCE_MS = 500
+"""How long to wait for operations in flight before scheduling around them. Most operations finish sooner."""
+_UNANSWERED_PROBE = (
+    "; the state of {0} on {1} is unknown, so it is treated as active there, and as active on multiple "
+    "nodes if it also runs elsewhere"
+)
+
+
+class Execution:
+    """Tracks the running transitions and all operations in flight in the cluster.
+
+    Invariant: no two transitions have unfinished actions for the same resource, or for resources that were related when
+    the later transition was computed.
+    """
+
+    def __init__(
+        self,
+        outbox: DcOutbox,
+        term: Term,
+        me: str,
+        uuid: str,
+        cib: CibView,
+        first_transition: int,
+        resets: ClusterFencingStatus,
+        join: Join,
+        routes: Routes,
+    ) -> None:
+        self._outbox = outbox
+        self._term = term
+        self._me = me
+        self._uuid = uuid
+        self._cib = cib
+        self.number = first_transition
+        """The number of the newest transition. It keeps increasing across the terms of one controller."""
+        self._steps: Outbox[TransitionEffect] = Outbox()
+        """The pending effects of the transitions."""
+        self._transition: Transition | None = None
+        self._older: list[Transition] = []
+        """Earlier transitions that are still open: aborted ones with slow operations, and detached ones that
+        continue.
+        """
+        self._load = Load()
+        self._patient_until = 0
+        """The time for which `PATIENCE_TIMER` is set."""
+        self._excluded: frozenset[Busy] = frozenset()
+        """The busy resources that were excluded from the last scheduler run."""
+        self._offsets = FailureOffsets()
+        self._adopted = InheritedOperations(outbox, self._load)
+        self.results = ResultIntake(outbox, cib, routes, self)
+        self.fencings = FencingRequests(outbox, me, cib, resets, self, join.joined, routes)
+        self._recompute = Due.NOT
+        self.disturbed_at: Milliseconds | None = None
+        """The time of the first event since the last scheduler run, or None."""
+        self.repetition = Repetition()
+        self.unfinished = 0
+        """The number of actions that the last transition did not complete."""
+        self._join = join
+        self.routes = routes
+
+    # the transition
+
+    @property
+    def busy(self) -> bool:
+        """Whether any transition, inherited operation or received result is unfinished."""
+        return bool(self._open or self._adopted or self.results.waiting)
+
+    @property
+    def _open(self) -> list[Transition]:
+        """The unfinished transitions, oldest first."""
+        newest = () if self._transition is None else (self._transition,)
+        return [each for each in (*self._older, *newest) if not each.over]
+
+    @property
+    def busy_resources(self) -> frozenset[Busy] | None:
+        """The resources that must be excluded from scheduling, or None if the scheduler must not run at all."""
+        newest = self._transition
+        if self.results.waiting or (newest and not (newest.over or newest.aborted or newest.detached is not None)):
+            return None
+        found = self._adopted.busy
+        for transition in self._open:
+            resources = transition.busy
+            if resources is None:
+                return None
+            found |= resources
+        return found
+
+    def may_compute(self, now: Milliseconds) -> bool:
+        """Return whether the scheduler may run, which requires that only slow resource operations are in flight."""
+        if not self.busy:
+            return True
+        if self.busy_resources is None:
+            return False
+        newest = self._transition.newest if self._transition is not None and not self._transition.over else 0
+        until = max(newest, self._adopted.newest if self._adopted else 0) + PATIENCE_MS
+        if now < until != self._patient_until:
+            self._patient_until = until
+            self._outbox.timer(PATIENCE_TIMER, until)
+        return now >= until
+
+    def exclude_busy_resources(self) -> tuple[Busy, ...]:
+        """Return and remember the busy resources that the next scheduler run must exclude."""
+        self._excluded = self.busy_resources or frozenset()
+        return tuple(sorted(self._excluded))
+
+    @property
+    def left_out(self) -> str:
+        """A log message suffix that names the excluded resources, which the saved scheduler input does not show."""
+        names = dict.fromkeys(one.resource for one in sorted(self._excluded))
+        return (
+            (f"; deferred, with their related resources, until pending operations finish: {', '.join(names)}")
+            if names
+            else ""
+        )
+
+    @property
+    def all_busy_excluded(self) -> bool:
+        """Whether every resource that is busy now was excluded from the last scheduler run."""
+        busy_resources = self.busy_resources
+        return busy_resources is not None and busy_resources <= self._excluded
+
+    @property
+    def graph(self) -> Graph | None:
+        """The graph in progress, or the last one."""
+        return self._transition.graph if self._transition is not None else None
+
+    def under_way(self, nodes: set[str] | None = None) -> list[InFlightOperation]:
+        """Return the operations in flight, including inherited ones, on the given nodes or on all nodes."""
+        found = [each for each in self._adopted.under_way() if nodes is None or each.node in nodes]
+        for transition in self._open:
+            for action in transition.in_flight:
+                if nodes is not None and action.node_name not in nodes:
+                    continue
+                if action.resource is not None and action.kind == RSC_OP and not is_cancel(action):
+                    operation = operation_of(action, transition.key(action))
+                    found.append(
+                        InFlightOperation(action.node_name or "", operation, transition.in_flight_since(action))
+                    )
+        return found
+
+    def check_excluded_resources(self, now: Milliseconds) -> None:
+        """Request a scheduler run if a resource that the last run excluded is no longer busy.
+
+        The current transition continues if possible. Aborting it could make two chains of slow actions abort each other
+        indefinitely, each after its first step.
+        """
+        if not self._excluded:
+            return
+        left = self._adopted.busy.union(*(each.withheld for each in self._open))
+        ended = sorted(self._excluded - left)
+        if not ended:
+            return
+        self._excluded &= left
+        if self._transition is None or self._transition.over or not self._transition.detach():
+            self.abort(f"the pending operation of {ended[0].resource} finished", now, own=True)
+            return
+        self.request_scheduler_run(now)
+
+    def request_scheduler_run(self, now: Milliseconds) -> None:
+        """Request another scheduler run without aborting the current transition."""
+        self._recompute = Due.NOW
+        if self.disturbed_at is None:
+            self.disturbed_at = now
+
+    def take_recompute(self) -> Due:
+        """Return and clear the pending request for a scheduler run."""
+        due, self._recompute = self._recompute, Due.NOT
+        return due
+
+    def prepare(self, graph: Graph) -> int:
+        """Create a transition for `graph`, alongside any unfinished ones, and return its number of actions."""
+        assert self.all_busy_excluded, "the new transition does not account for an operation in flight"
+        self._older = self._open
+        self.number += 1
+        limit = self._cib.options().node_action_limit
+        self._transition = Transition(self._steps, self.number, graph, self._uuid, self._load, limit)
+        self._offsets = FailureOffsets(graph.failed_start_offset, graph.failed_stop_offset)
+        actions = [action for synapse in graph.synapses for action in synapse.actions]
+        self.repetition.decided(actions)
+        if not actions:
+            # An empty transition is complete at once, and can be neither aborted nor left unfinished.
+            self.unfinished = 0
+            self._transition.over = True
+        return len(actions)
+
+    def start(self, now: Milliseconds) -> None:
+        """Begin the prepared graph."""
+        assert self._transition is not None
+        self.repetition.begins(now)
+        self._transition.start(now)
+        self._process_effects(now)
+
+    def abort(
+        self, reason: str, now: Milliseconds, priority: int = INFINITY, due: Due = Due.NOW, *, own: bool = False
+    ) -> None:
+        """Abort the open transitions and request a scheduler run. Actions below `priority` no longer start.
+
+        `own` means that the transition caused the abort itself, so the next transition may be a repetition.
+        """
+        if not own:
+            self.repetition.on_external_event()
+        self._recompute = max(self._recompute, due)
+        if self.disturbed_at is None:
+            self.disturbed_at = now
+        newest = self._transition
+        for transition in self._open:
+            if not transition.aborted:
+                self._outbox.note(
+                    "notice",
+                    "transition.aborted",
+                    f"transition {transition.number} aborted: {reason}",
+                    transition=transition.number,
+                )
+            elif transition is not newest:
+                continue
+            transition.abort(reason, now, priority)
+        self._process_effects(now)
+        if newest is not None and not newest.over:
+            for action in newest.in_flight:
+                self._drop_waiting_fencing(action, now)
+
+    def node_unavailable(self, node: str, now: Milliseconds) -> None:
+        """Fail the actions in flight on an unavailable node. The node reports their outcome if it rejoins."""
+        nodes = (node, *self.routes.bundle_nodes_on(node))
+        for each in nodes:
+            self._adopted.drop(each)
+            if self._join.find(each) is None:
+                self.results.drop(each)
+        for transition in self._open:
+            for action in transition.in_flight:
+                if action.node_name in nodes and action.task != "stonith":
+                    transition.fail(action.id, now)
+                    self._process_effects(now)
+
+    def remote_lost(self, node: str, now: Milliseconds) -> None:
+        """Handle the loss of a joined remote node's link: remember its operations in flight, then fail them."""
+        self.routes.apply(node, LinkLost(self.resources_in_flight(node)))
+        self.node_unavailable(node, now)
+
+    def resources_in_flight(self, node: str) -> frozenset[str]:
+        """Return the resources with an operation in flight on a node or in its containers."""
+        return frozenset(each.operation.resource for each in self.under_way({node, *self.routes.bundle_nodes_on(node)}))
+
+    def bundle_node_updates(
+        self, host: str, table: ResourceTable | None, parts: dict[str, NodeReport]
+    ) -> list[Request]:
+        """Return the CIB updates for the bundle nodes on a joining host.
+
+        Bundle nodes that have since moved to another host are removed from `parts`. The scheduler finds their container
+        active twice and stops it.
+        """
+        requests = self.routes.held_by(table) if table is not None and self._join.find(host) is not None else []
+        for node in self.routes.bundle_nodes_on(host) if table is not None else ():
+            parts.setdefault(node, NodeReport())
+        for node, part in list(parts.items())[1:]:
+            known = self.routes.container(node)
+            if known is not None and known.host != host and (self.routes.accepts_requests(node) or not part.container):
+                del parts[node]
+                continue
+            if part.container:
+                requests += self.routes.found_in(node, Container(host, part.container))
+            if (own := part.table(table)) is not None and self.routes.container(node) is not None:
+                requests += remote_states.history(self._cib, node, own)
+        return requests
+
+    def take_over(self, parts: dict[str, NodeReport], table: ResourceTable | None, now: Milliseconds) -> None:
+        """Track a joining node's operations in flight, and write its unrecorded results."""
+        host = next(iter(parts))
+        for node, part in parts.items():
+            found = (
+                InFlightOperation(node, each, under_way_since(self._cib, node, each, now)) for each in part.in_flight
+            )
+            self._adopted.adopt(node, found, now)
+            if self._runs_on(node, host):
+                self.results.missed(node, tuple(part.results), part.table(table))
+            elif part.results:
+                self.routes.send(host, Recorded(tuple(map(result_key, part.results))))
+
+    def _runs_on(self, node: str, host: str) -> bool:
+        """Return whether a node is this host, or a bundle node whose container is up on it."""
+        return node == host or ((container := self.routes.container(node)) is not None and container.host == host)
+
+    def receive_results(self, host: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
+        """Accept results from a joined executor.
+
+        Results from a container that is gone are acknowledged and discarded.
+        """
+        for node, part in containers.by_node(host, None, results).items():
+            if not self._runs_on(node, host):
+                self.routes.send(host, Recorded(tuple(map(result_key, part.results))))
+            elif part.results:
+                self.results.receive(node, tuple(part.results), now)
+
+    def _process_effects(self, now: Milliseconds) -> None:
+        """Perform the pending effects of the transitions. Call this after every change to a transition."""
+        if self._older:
+            for transition in self._open:
+                transition.resume(now)
+        for effect in take(self._steps):
+            match effect:
+                case Fire(action, key):
+                    self._fire(action, key, now)
+                case Completed():
+                    self._completed(effect)
+                case _:
+                    self._outbox.put(effect)
+
+    def _completed(self, effect: Completed) -> None:
+        if self._transition is not None and self._transition.number == effect.transition:
+            self.repetition.on_transition_end(in_vain=self._transition.in_vain)
+            self.unfinished = effect.unfinished
+        ended = (each for each in (*self._older, self._transition) if each and each.number == effect.transition)
+        if any(_needs_follow_up(each.graph) for each in ended):
+            self._recompute = Due.NOW
+        self._outbox.put(transition_ended(effect))
+
+    # Executing actions
+
+    def _fire(self, action: Action, key: str, now: Milliseconds) -> None:
+        node = action.node_name or ""
+        stamp = OrderStamp(self._term.view, self._term.round, self._me, self.number)
+        if action.kind == CRM_EVENT:
+            self._fire_event(action, key, stamp, now)
+        elif action.kind == PSEUDO_EVENT:
+            self._outbox.note(
+                "notice",
+                "guest.down",
+                f"{node} is considered fenced because its virtual machine or container is down",
+                node=node,
+            )
+            self._outbox.write(Upkeep("record that a guest node is down"), self.routes.mark_down(node, fenced=True))
+            self.node_unavailable(node, now)
+        elif not self.routes.accepts_requests(node):
+            self._failed(action, key, f"{node or 'its node'} is not available to run actions", now)
+        elif is_cancel(action):
+            resource = action.resource.id if action.resource else ""
+            interval = int(meta(action, "interval", "0") or "0")
+            self.routes.send(node, CancelOrder(stamp, key, resource, meta(action, "operation", "monitor"), interval))
+        elif is_delete(action):
+            self.routes.send(node, ForgetOrder(stamp, key, action.resource.id if action.resource else ""))
+        elif self._join.lacks(node, REMOTE_NODES) and (connection_of(action) or starts_a_bundle(action)):
+            why = f"{node} runs a version that does not support remote nodes, guest nodes or bundles"
+            code = OcfExit.OK if action.task == "stop" else OcfExit.NOT_INSTALLED
+            self._record(node, operation_of(action, key), code, OperationStatus.DONE, why, 0)
+        else:
+            self._log_request(action, key, node)
+            self.routes.send(node, Order(stamp, operation_of(action, key)))
+
+    def _log_request(self, action: Action, key: str, node: str) -> None:
+        """Log an action request. The transition number comes from `key`, because several transitions may be open."""
+        parsed = TransitionKey.parse(key)
+        number = self.number if parsed is None else parsed.transition
+        self._outbox.note(
+            "notice",
+            "order",
+            f"{action.task_key} on {node}",
+            transition=number,
+            action=action.id,
+            **action_fields(action),
+        )
+
+    def _fire_event(self, action: Action, key: str, stamp: OrderStamp, now: Milliseconds) -> None:
+        node = action.node_name or ""
+        resource = action.resource.id if action.resource else ""
+        match action.task:
+            case "stonith":
+                self.fencings.fire(action, now)
+            case "do_shutdown":
+                self._outbox.note(
+                    "notice", "order.leave", f"{node} can now shut down: its managed resources have stopped", node=node
+                )
+                if self._join.joined(node):
+                    self._outbox.send(node, LeaveOrder(stamp, key, self._join.all_support(LEFT_RUNNING)))
+                else:
+                    self._failed(action, key, f"{node} is not available to run actions", now)
+            case "clear_failcount":
+                names = failures_of(self._cib.transient(node), resource)
+                recorded = clear_last_failure(self._cib, node, resource)
+                self._outbox.write(
+                    Upkeep("clearing a fail count"), [*self._cib.delete_transient(node, names), *recorded]
+                )
+                if recorded:
+                    # The transition was computed with this failure, so clearing it may allow further actions.
+                    self._recompute = Due.NOW
+            case "lrm_delete":
+                self._outbox.write(Upkeep("removing a history"), self._cib.delete_resource_history(node, resource))
+            case _:
+                self._failed(action, key, f"unknown action type {action.task}", now)
+
+    def _failed(self, action: Action, key: str, why: str, now: Milliseconds) -> None:
+        self._outbox.note(
+            "warning", "transition.action_failed", f"cannot execute {action.task_key}: {why}", **action_fields(action)
+        )
+        self.repetition.failed(action, why)
+        parsed = TransitionKey.parse(key)
+        transition = self._transition_of(parsed.transition) if parsed is not None else None
+        if transition is not None:
+            transition.fail(action.id, now)
+        self._process_effects(now)
+        self.abort(f"{action.task_key}: {why}", now, own=True)
+
+    def lost(self, number: int, identity: int, now: Milliseconds) -> None:
+        """Fail an action whose result did not arrive in time, and abort the transition."""
+        transition, action = self._transition_of(number), self.in_flight(number, identity)
+        if transition is None or action is None:
+            return
+        self._outbox.note(
+            "error",
+            "action.lost",
+            f"no result of {action.task_key} on {action.node_name} arrived in time; treating the action as failed",
+            **action_fields(action),
+            reason="did not return a result in time",
+        )
+        if action.resource is not None and not is_cancel(action) and not is_delete(action):
+            self._record_lost(action.node_name or "", operation_of(action, transition.key(action)))
+        self.repetition.failed(action, "no result received")
+        transition.fail(identity, now)
+        self._process_effects(now)
+        self.abort(f"{action.task_key} returned no result", now, own=True)
+
+    def expire_inherited(self, now: Milliseconds) -> None:
+        """Record failures for the inherited operations whose results are overdue."""
+        for node, operation in self._adopted.lost(now):
+            self._record_lost(node, operation)
+
+    def fence_again(self, number: int, identity: int, now: Milliseconds) -> None:
+        """Retry a fencing action after the backoff that follows a failure."""
+        if action := self.in_flight(number, identity):
+            self.fencings.retry(action, now)
+
+    def _record_lost(self, node: str, operation: Operation) -> None:
+        """Record a timeout for an operation whose result was lost, so that the scheduler recovers the resource."""
+        why = "no result came back from the node"
+        self._record(node, operation, OcfExit.GENERIC, OperationStatus.TIMEOUT, why, operation.timeout_ms)
+
+    def _record(
+        self, node: str, operation: Operation, code: OcfExit, status: OperationStatus, why: str, took_ms: int
+    ) -> None:
+        wall = self._cib.wall
+        call_id = self._cib.newest_call_id(node, operation.resource) + 1
+        result = Finished(0, call_id, operation, None, int(code), status, why, "", wall, wall, took_ms, 0)
+        self.results.write(node, (result,))
+
+    def _transition_of(self, number: int) -> Transition | None:
+        """Return the transition with this number if it is the newest one or is still open."""
+        newest = self._transition
+        if newest is not None and newest.number == number:
+            return newest
+        return next((each for each in self._older if each.number == number and not each.over), None)
+
+    def _transition_for_result(self, result: Finished) -> Transition | None:
+        """Return the tracked transition that requested a result's operation, or None."""
+        key = TransitionKey.parse(result.operation.transition_key)
+        return self._transition_of(key.transition) if key is not None and key.uuid == self._uuid else None
+
+    # results
+
+    def judge(self, node: str, result: Finished) -> Judgement:
+        """Classify a result against the transition that requested it.
+
+        A result from the wrong node confirms no action.
+        """
+        judgement = judge(result, transition := self._transition_for_result(result), self._uuid, self._offsets)
+        action = transition.action(judgement.action) if transition and judgement.action is not None else None
+        if action is not None and action.node_name != node:
+            return judge(result, None, self._uuid, self._offsets)
+        return judgement
+
+    def result_recorded(self, node: str, result: Finished) -> None:
+        """Stop waiting for an inherited operation whose result is now in the CIB."""
+        self._adopted.ended(node, result.operation.transition_key, result.operation.resource)
+
+    def apply_result(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
+        """Apply a recorded result to its transition: confirm the action, or log the failure and abort."""
+        operation = result.operation
+        what = f"{operation.resource}_{operation.action}_{operation.interval_ms} on {node}"
+        if judgement.verdict == "known":
+            return
+        transition = self._transition_for_result(result)
+        if judgement.verdict == "expected" and transition is not None and judgement.action is not None:
+            transition.confirm(judgement.action, now)
+            self._process_effects(now)
+            return
+        follows = _UNANSWERED_PROBE.format(operation.resource, node) if is_inconclusive_probe(result) else ""
+        level: Literal["warning", "info"] = "warning" if judgement.count or follows else "info"
+        self._outbox.note(
+            level,
+            f"result.{judgement.verdict}",
+            f"{what} {describe_result(result)}{follows}",
+            node=node,
+            resource=operation.resource,
+            operation=operation.action,
+            interval_ms=operation.interval_ms,
+            rc=int(result.exit_code),
+            reason=f"{describe_result(result)}{follows}",
+        )
+        own = judgement.action is not None and transition is not None
+        if judgement.action is not None and transition is not None:
+            if action := transition.action(judgement.action):
+                self.repetition.failed(action, describe_result(result))
+            transition.fail(judgement.action, now)
+            self._process_effects(now)
+        self.abort(f"{what}: {judgement.verdict} result {result.exit_code}", now, own=own)
+
+    def on_action_reply(self, node: str, done: OrderDone, now: Milliseconds) -> None:
+        """Handle a node's reply to an action request that produces no operation result."""
+        for each in (node, *self.routes.bundle_nodes_on(node)) if self._adopted else ():
+            for operation in self._adopted.ended(each, done.key):
+                self._delete_pending_entry(each, operation.resource, done.key)
+        transition, action = self._action_of(done.key)
+        if transition is None or action is None:
+            return
+        container = self.routes.container(action.node_name or "") if action.node_name != node else None
+        if action.node_name != node and (container is None or container.host != node):
+            return  # A remote node must not answer for another node.
+        node = action.node_name or ""
+        if action.resource is not None:
+            self._delete_pending_entry(node, action.resource.id, done.key)
+        if done.outcome == "refused" or (done.outcome == "failed" and not is_delete(action)):
+            self._failed(action, done.key, f"{node}: {done.reason or done.outcome}", now)
+            return
+        written = ActionWritten(transition.number, action.id)
+        resource = action.resource.id if action.resource else ""
+        if is_cancel(action):
+            interval = int(meta(action, "interval", "0") or "0")
+            task = meta(action, "operation", "monitor")
+            self._outbox.write(written, self._cib.delete_operation(node, resource, task, interval))
+        elif is_delete(action):
+            self._outbox.write(written, delete_resource_state(self._cib, node, resource))
+        elif action.task == "do_shutdown":
+            self._outbox.write(written, self._cib.expect_down(node))
+        else:
+            transition.confirm(action.id, now)
+            self._process_effects(now)
+
+    def _delete_pending_entry(self, node: str, resource: str, key: str) -> None:
+        """Delete the pending entry of an operation that ended without a result to replace it."""
+        if requests := self._cib.delete_pending(node, resource, key):
+            self._outbox.write(Upkeep("delete a pending operation"), requests)
+
+    def _action_of(self, key: str) -> tuple[Transition | None, Action | None]:
+        for transition in self._open:
+            for action in transition.in_flight:
+                if transition.key(action) == key:
+                    return transition, action
+        return None, None
+
+    def action_written(self, purpose: ActionWritten, ok: bool, now: Milliseconds) -> None:
+        """Confirm or fail an action after its CIB update has finished."""
+        transition = self._transition_of(purpose.transition)
+        if transition is not None:
+            end = transition.confirm if ok else transition.fail
+            end(purpose.action, now)
+            self._process_effects(now)
+
+    # fencing
+
+    @property
+    def stonith_timeout_ms(self) -> int:
+        """The current transition's timeout for each action on each fence device."""
+        assert self._transition is not None
+        return self._transition.graph.stonith_timeout_ms
+
+    def in_flight(self, transition: int, identity: int) -> Action | None:
+        """Return the given action if it is waiting for its result, or None."""
+        ordered = self._transition_of(transition)
+        waits = ordered is not None and ordered.progress(identity) is Progress.IN_FLIGHT
+        return ordered.action(identity) if ordered is not None and waits else None
+
+    def end(self, action: Action, now: Milliseconds, *, done: bool) -> None:
+        """Confirm or fail an action in flight in the newest transition."""
+        assert self._transition is not None
+        end = self._transition.confirm if done else self._transition.fail
+        end(action.id, now)
+        self._process_effects(now)
+
+    def _drop_waiting_fencing(self, action: Action, now: Milliseconds) -> None:
+        """Fail a fencing action that is only waiting for a retry, so that it does not delay an abort."""
+        is_fencing = action.task == "stonith" and action.kind == CRM_EVENT
+        if is_fencing and not self.fencings.is_in_progress(self.number, action):
+            self._outbox.cancel(FENCE_RETRY_TIMER.of(self.number, action.id))
+            self.end(action, now, done=False)
+
+
+def _needs_follow_up(graph: Graph) -> bool:
+    """Return whether the scheduler can plan further steps only from the results of this graph.
+
+    Examples are missing monitors, probes on a guest that has come up, and the start of a relocated replica.
+    """
+    return (
+        leaves_unmonitored(graph)
+        or changes_connections(graph)
+        or activates_in_container(graph)
+        or probes_promotable(graph)
+    )

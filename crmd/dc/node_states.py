@@ -1,0 +1,342 @@
+"""Maintains the node states in the CIB, including which members are held back from running resources.
+
+The states are written when all members have joined, and when the fencing of a member begins or ends.
+`crmd.dc.quarantine` decides which lost nodes need no fencing. `crmd.dc.admission` ensures that all members have the
+states before any action is requested.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from cib.requests import Request as CibRequest
+from cib.values.attribute_names import SHUTDOWN, promotion_score_name
+from crmd.dc.action_execution import Execution
+from crmd.dc.admission import Admission
+from crmd.dc.fencing_status import ClusterFencingStatus
+from crmd.dc.join import Join, JoinMember, JoinPhase
+from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
+from crmd.dc.quarantine import lost_idle_nodes, runs_nothing, waits_for_quorum
+from crmd.dc.remote import containers
+from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
+from crmd.recorded import shutdown_locks
+from crmd.recorded.cib_view import CibView, NodeRow
+from crmd.recorded.operation_history import may_run
+from crmd.recorded.other_cluster_manager import saved_attributes
+from heartbeat.messages import Member, Quorum
+from ipc.status_notices import Notices, state_topic
+from ipc.time_units import Milliseconds
+from lrmd.messages import ResourceTable
+from pengine.graph import Busy
+
+
+class NodeRegister:
+    """Writes the node states to the CIB during one DC term."""
+
+    def __init__(
+        self,
+        outbox: DcOutbox,
+        term: Term,
+        cib: CibView,
+        join: Join,
+        execution: Execution,
+        resets: ClusterFencingStatus,
+        answer_bound_ms: int,
+    ) -> None:
+        self._outbox = outbox
+        self._me = term.dc
+        self._cib = cib
+        self._join = join
+        self._execution = execution
+        self._resets = resets
+        self._gate = Admission(outbox, term, resets, answer_bound_ms)
+        self._first_record = True
+        self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
+        """Held members that have not been probed, each with the fencings that had succeeded before it was held."""
+        self._silent: set[str] = set()
+        """The unprobed members that were lost while their fencing is still in progress."""
+
+    # Confirmation by the members
+
+    @property
+    def all_confirmed(self) -> bool:
+        """Whether all members have confirmed the latest node states, so that actions may be requested."""
+        return self._gate.open
+
+    def written(self, members: dict[str, Member], now: Milliseconds) -> None:
+        """Ask the members, except those that are leaving, to confirm the newly written node states."""
+        rows = self._cib.node_rows()
+        self._gate.await_confirmation((name for name in members if not self._leaves(rows.get(name))), now)
+
+    def unconfirmed(self) -> tuple[str, ...]:
+        """Return the members that have not confirmed the node states, ignoring those that were allowed to shut down."""
+        rows = self._cib.node_rows()
+        for name in [name for name in self._gate.unconfirmed if self._leaves(rows.get(name))]:
+            self._gate.remove_member(name)
+        return self._gate.unconfirmed
+
+    @staticmethod
+    def _leaves(row: NodeRow | None) -> bool:
+        return row is not None and not row.expected_member and not row.pending
+
+    def on_confirmation(self, sender: str, number: int, now: Milliseconds) -> None:
+        """Handle a member's confirmation, and admit the member if it was held back and is no longer being fenced."""
+        if name := self._gate.on_reply(sender, number):
+            self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
+            self._execution.abort(f"the fencing of {name} has ended and the node is responding", now)
+
+    def member_unavailable(self, name: str, now: Milliseconds) -> None:
+        """Drop the actions and fencing operations of a member whose controller has become unavailable."""
+        self._gate.remove_member(name)
+        self._resets.forget(name)
+        self._release_silent(now)
+        self._gate.resets_changed()
+        self._execution.node_unavailable(name, now)
+        self._execution.fencings.resets_changed(now)
+
+    # resets
+
+    def on_join_request(self, request: JoinRequest, sender: str) -> None:
+        """Store the fencer status from a member's join request."""
+        self._resets.update(sender, request.fencing)
+        self._gate.remove_member(sender)
+
+    def on_fencer_status(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
+        """Store a member's new fencer status, and act on it if node states have been `recorded` in this term."""
+        over = self._resets.update(sender, fencing)
+        if recorded:
+            self._resets_changed(over, now)
+
+    def _resets_changed(self, over: Iterable[str], now: Milliseconds) -> None:
+        """Act on a change in the fencers' status. `over` lists the nodes whose latest incarnation was fenced."""
+        for name in over:
+            if self._may_run_something(name):
+                self._learn_down(name, now)
+        for name in [name for name, before in self._unprobed.items() if self._resets.ended(name) - before]:
+            del self._unprobed[name]
+            self._execution.abort(f"{name} was fenced", now)
+        self._release_silent(now)
+        self._gate.resets_changed()
+        self._execution.fencings.resets_changed(now)
+
+    def _release_silent(self, now: Milliseconds) -> None:
+        """Unblock resource starts for each lost idle node that a fence device is no longer acting on."""
+        for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
+            self._silent.remove(name)
+            self._execution.abort(f"the fencing of {name} has ended", now)
+
+    def _may_run_something(self, name: str) -> bool:
+        """Return whether the CIB shows a node as up, with an operation history, or with resources left running.
+
+        Even after a clean leave, the history can lack stops that the node performed without its controller.
+        """
+        row = self._cib.node_row(name)
+        is_up = row is None or row.in_ccm or row.online or row.expected_member
+        return bool(is_up or self._cib.history(name)) or any(mark.node == name for mark in self._cib.left_running())
+
+    def _learn_down(self, name: str, now: Milliseconds) -> None:
+        life = self._resets.last_seen(name)
+        if self._execution.fencings.fenced.get(name) != life:
+            self._execution.fencings.known_down(name, "off", life, now)
+
+    def reset_by_tool(self, name: str, now: Milliseconds) -> None:
+        """Hold back a healthy member because an administrator has requested its fencing."""
+        if self._join.joined(name) and not self._gate.holds(name):
+            self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False, is_known=True))
+            self._execution.abort(f"fencing of {name} was requested", now)
+
+    def _hold_back(self, name: str, *, idle: bool, is_known: bool = False) -> list[CibRequest]:
+        """Hold a member back and return the CIB updates. `is_known` means that its resources are already recorded."""
+        text = f"no resources will be started on {name} until its pending fencing has finished"
+        self._outbox.note("notice", "join.held", text, node=name)
+        self._gate.hold(name)
+        if not is_known:
+            self._unprobed[name] = self._resets.ended(name)
+        return self._cib.member_held(name, idle=idle)
+
+    @property
+    def unprobed(self) -> list[str]:
+        """The held members that have been neither probed nor fenced. No resource may start while there are any.
+
+        The scheduler treats such a member as down if it is idle. Otherwise it restarts resources that run elsewhere,
+        and between the stop and the start a resource could be active on the unprobed member alone.
+        """
+        return [name for name in self._unprobed if self._gate.holds(name) or name in self._silent]
+
+    def held_resources(self) -> set[Busy]:
+        """Return the resources on members that are being fenced, and on the remote nodes that those members connect.
+
+        They keep running, but cannot be moved until the fencing ends. Unless the scheduler omits them, it treats them
+        as unavailable and stops the resources that depend on them.
+        """
+        found: set[Busy] = set()
+        nodes = list(self._gate.held)
+        for node in nodes:
+            names = sorted({entry.resource for entry in self._cib.history(node)})
+            active = [name for name in names if may_run(self._cib.history(node, name))]
+            found.update(Busy(name, node) for name in active)
+            nodes += [name for name in active if self._cib.is_remote(name) and name not in nodes]
+        return found
+
+    @property
+    def advice(self) -> Notices:
+        """Status notices for the members that are held back by a pending fencing."""
+        return {
+            f"{name} cannot start resources until its pending fencing has finished.": state_topic(name)
+            for name in self._gate.held
+        }
+
+    def probed(self) -> tuple[str, ...]:
+        """Return the members on which all resources are probed, which excludes held members and those shutting down."""
+        rows = self._cib.node_rows().items()
+        staying = [name for name, row in rows if self._join.joined(name) and row.expected_member and not row.pending]
+        return tuple(name for name in staying if SHUTDOWN not in self._cib.transient(name))
+
+    # writing
+
+    def keep_numbers(self) -> None:
+        """Restore the record of the highest assigned node ID if a configuration change removed or lowered it."""
+        if requests := self._cib.numbers.to_keep(self._cib.document):
+            self._outbox.write(Upkeep("record the highest node ID"), requests)
+
+    def quorum(self, quorum: Quorum) -> None:
+        """Record a change of quorum, and admit the members that were waiting for quorum."""
+        requests = self._cib.dc(self._me, quorum.quorate)
+        for name, row in self._cib.node_rows().items():
+            if quorum.quorate and row.pending and self._join.joined(name) and not self._gate.holds(name):
+                requests += self._cib.member_joined(name)
+        self._outbox.write(JoinRecorded(()), requests)
+
+    def record(self, quorum: Quorum, left: dict[str, int], now: Milliseconds) -> None:
+        """Write the state of the joined members and of all absent nodes. `left` holds the nodes that left cleanly."""
+        if self._join.all_support(NODE_NUMBERS):
+            self._cib.assign_node_ids(entry.member.name for entry in self._join.members)
+        entered = [*self._cib.missing_nodes(), *self._cib.numbers.to_keep(self._cib.document)]
+        if quorum.config_writes:
+            entered += self._cib.missing_marks()
+        self._outbox.write(NodesEntered(), entered, force=True)
+        requests = self._cib.dc(self._me, quorum.quorate)
+        rows = self._cib.node_rows()
+        over = [name for name in self._resets.fenced_nodes() if not self._join.joined(name)]
+        idle = self._idle_and_gone(rows, left) if quorum.quorate else ()
+        names = []
+        told: dict[str, dict[str, containers.NodeReport]] = {}
+        for entry in self._join.members:
+            name = entry.member.name
+            if entry.phase is JoinPhase.CONFIRMED and not entry.recorded and entry.request is not None:
+                request = entry.request
+                parts = told[name] = containers.by_node(name, request.table, request.unrecorded, request.in_flight)
+                own = replace(request, table=parts[name].table(request.table))
+                requests += self._member_requests(entry, own, rows.get(name), quorum)
+                requests += self._execution.bundle_node_updates(name, request.table, parts)
+                names.append(name)
+            elif entry.phase is JoinPhase.GONE and name not in over and not self._was_fenced(entry.member):
+                requests += self._without_controller(entry.member, rows.get(name))
+        self._first_record = False
+        present = {entry.member.name for entry in self._join.members}
+        for name, row in rows.items():
+            if name not in present:
+                requests += self._absent_requests(name, row, clean=name in left or name in idle)
+        for node in self._cib.node_names():
+            if node in left and node not in present and node not in rows:
+                # The CIB has no state for this node, for example after the view's only controller restarted.
+                requests += self._cib.member_gone(node, clean=True)
+        self._outbox.write(JoinRecorded(tuple(names)), requests)
+        for name in names:
+            member = self._join.find(name)
+            assert member is not None
+            assert member.request is not None
+            member.recorded = True
+            self._execution.take_over(told[name], member.request.table, now)
+        self._resets_changed(over, now)  # Includes fencer reports that arrived during the join.
+
+    def _without_controller(self, member: Member, row: NodeRow | None) -> list[CibRequest]:
+        name = member.name
+        if self._is_new_incarnation(member, row):
+            # Clear the old incarnation's attributes now. Once the node is recorded as a member, they would look
+            # current.
+            return [*self._cib.controller_gone(name, let_go=False), *self._reset_attributes(name, None)]
+        return self._cib.controller_gone(name, let_go=self._leaves(row) and SHUTDOWN in self._cib.transient(name))
+
+    def _was_fenced(self, member: Member) -> bool:
+        return self._execution.fencings.fenced.get(member.name) == member.generation
+
+    def _idle_and_gone(self, rows: dict[str, NodeRow], left: dict[str, int]) -> tuple[str, ...]:
+        """Return and log the lost nodes that need no fencing because they never ran a resource."""
+        names = lost_idle_nodes(self._join.members, rows, self._cib.node_names(), left)
+        for name in names:
+            text = f"{name} was lost before it ran any resources, so it does not need to be fenced"
+            self._outbox.note("notice", "join.spared", text, node=name)
+            if self._resets.under_way(name):
+                self._unprobed[name] = self._resets.ended(name)
+                self._silent.add(name)
+        return names
+
+    def _member_requests(
+        self, entry: JoinMember, request: JoinRequest, row: NodeRow | None, quorum: Quorum
+    ) -> list[CibRequest]:
+        name = entry.member.name
+        if self._resets.under_way(name):
+            requests = self._hold_back(name, idle=runs_nothing(request, row))
+        elif not quorum.quorate and waits_for_quorum(request, row, self._cib.options()):
+            requests = self._cib.member_waits(name)
+        else:
+            requests = self._cib.member_joined(name)
+        if request.table is not None:
+            requests += self._cib.replace_history(name, request.table)
+            requests += shutdown_locks.kept(self._cib, name)
+        if request.table is not None and request.attributes is not None:
+            requests += self._cib.replace_transient(name, _without_shutdown(request.attributes))
+        elif request.table is not None and self._is_new_incarnation(entry.member, row):
+            requests += self._reset_attributes(name, request.table)
+        elif SHUTDOWN in self._cib.transient(name):
+            requests += self._cib.delete_transient(name, (SHUTDOWN,))
+        if request.stopping:
+            requests += self._cib.request_shutdown(name)
+        return requests
+
+    def _reset_attributes(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
+        # Keep the attributes that were taken over from another cluster manager.
+        kept = saved_attributes(self._cib.under_other_manager().get(name, {})) or self._scores_kept(name, table)
+        return self._cib.replace_transient(name, kept)
+
+    def _scores_kept(self, name: str, table: ResourceTable | None) -> dict[str, str]:
+        """Return the promotion scores of the resources that a node left running and that its executor still tracks.
+
+        Other transient attributes end with the node's membership. Without its score, a promoted instance would be
+        demoted before its next monitor could set the score again.
+        """
+        known = None if table is None else {state.resource for state in table.resources}
+        return {
+            promotion_score_name(left.id): left.score
+            for mark in self._cib.left_running()
+            for left in mark.resources
+            if mark.node == name and left.score and (known is None or left.id in known)
+        }
+
+    def _is_new_incarnation(self, member: Member, row: NodeRow | None) -> bool:
+        """Return whether the node has restarted since its transient attributes were written, which makes them obsolete.
+
+        A node that returned before it was recorded as gone is recognised by its generation.
+        """
+        if row is None or not row.in_ccm:
+            return True
+        requests = (entry.request for entry in self._join.members if entry.request is not None)
+        lives = [each.generation for request in requests for each in request.recorded if each.name == member.name]
+        return self._first_record and bool(lives) and member.generation not in lives
+
+    def _absent_requests(self, name: str, row: NodeRow, *, clean: bool) -> list[CibRequest]:
+        if row.in_ccm or row.online or (clean and row.expected_member):
+            return self._cib.member_gone(name, clean=clean)
+        return []
+
+
+def _without_shutdown(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
+    """Return a member's attributes without `shutdown`, which the join request reports separately.
+
+    A member whose previous join was interrupted reports the attributes of its last incarnation. A stale `shutdown`
+    attribute would shut it down again as soon as it joined.
+    """
+    return {name: value for name, value in attributes if name != SHUTDOWN}

@@ -1,0 +1,82 @@
+"""Builds the status notices that warn about a risky configuration or explain why the cluster is waiting.
+
+Released tools recognise notices by the phrases "no quorum" and "Fencing is off", so those must stay.
+"""
+
+from __future__ import annotations
+
+from cib.configuration import ClusterOptions
+from heartbeat.messages import ClusterSettings, Quorum
+from ipc.status_notices import Notices, Topic
+
+
+def cluster_notices(
+    options: ClusterOptions,
+    cluster: ClusterSettings,
+    quorum: Quorum,
+    voters: tuple[str, ...],
+    members: tuple[str, ...],
+    waiting: tuple[str, ...],
+    from_policy_engine: Notices,
+) -> Notices:
+    """Return the notices that `crm_mon` and the log show, most urgent first."""
+    votes = len(voters)
+    notices = dict(from_policy_engine)
+
+    def add(code: str, text: str) -> None:
+        notices[text] = Topic(code)
+
+    if waiting:
+        add("controller-awaited", f"Waiting for the controller of {', '.join(waiting)} to respond.")
+    without_vote = [name for name in members if name not in voters] if voters else []
+    if without_vote:
+        add(
+            "no-vote",
+            f"Members without a vote cannot run resources: {', '.join(without_vote)}. To add them to the "
+            f"cluster, run 'crm node add {' '.join(without_vote)}'.",
+        )
+    if not quorum.quorate and votes:
+        add(
+            "no-quorum",
+            f"This partition has {quorum.votes} of {quorum.expected} votes and no quorum: "
+            f"no-quorum-policy={options.no_quorum_policy} applies.",
+        )
+    if quorum.why:
+        add("quorum-basis", f"{quorum.why}.")
+    if not options.stonith_enabled:
+        add(
+            "fencing-disabled",
+            f"Fencing is off: a node is assumed to be down {cluster.deadtime_ms} ms after its last heartbeat"
+            + (f", plus {cluster.stop_grace_ms} ms of stop-grace" if cluster.stop_grace_ms else "")
+            + ". If the node is still alive, its resources run twice (split brain), which can destroy shared data.",
+        )
+        if not cluster.stop_grace_ms:
+            add(
+                "no-stop-grace",
+                "A node that is paused or isolated for longer than deadtime keeps running its resources "
+                "until it detects this. Set 'stop-grace' in ha.cf to delay the failover. Only fencing "
+                "reliably prevents split brain.",
+            )
+        if votes == 2 and not cluster.arbiter:
+            add(
+                "two-nodes-unfenced",
+                "With two nodes and no fencing, a network failure causes split brain: each node assumes "
+                "that the other is down and runs all resources.",
+            )
+    if quorum.quorate and not quorum.config_writes:
+        add(
+            "read-only",
+            "The configuration is read-only because this node has not seen the other nodes yet. Use --force "
+            "to change it anyway.",
+        )
+    return notices
+
+
+def failed_stops(nodes: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
+    """Return a warning for each lost node that could not stop its resources and will not be fenced."""
+    return tuple(
+        f"Resources may be running twice: heartbeat died on {node}, and not all resources there could be stopped. "
+        f"Stop them by hand or power off {node}, then run 'stonith_admin --confirm={node}'."
+        for node in nodes
+        if not fencing
+    )

@@ -1,0 +1,102 @@
+"""Adapts the fencer to the CIB and the executor: reads the configured devices and tracks fence agent calls in lrmd."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cib.configuration import ConfiguredNode, FencingLevel, fencing_devices, fencing_topology, nodes
+from cib.document import Document
+from ipc.time_units import WallSeconds
+from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
+from stonith.device import Device, TopologyLevel
+from stonith.device_query import DeviceQuery, Question
+from stonith.events import AgentRan, DevicesChanged, RunAgent
+from stonith.host_mapping import static_names
+
+SELF_FENCING = "fence_watchdog"
+"""The agent that represents the nodes' own watchdogs. It is never run, and only lists the nodes that self-fence."""
+
+
+def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) -> DevicesChanged:
+    """Return the configured fence devices and levels, expanding attribute-based levels to node names.
+
+    `concurrent` and `watchdog_ms` are the cluster options concurrent-fencing and fencing-watchdog-timeout.
+    """
+    every = _enabled_devices(document)
+    own = [static_names(device) for device in every if device.agent == SELF_FENCING]
+    hosts = None if not own or () in own else tuple(name for names in own for name in names)
+    devices = tuple(device for device in every if device.agent != SELF_FENCING)
+    topology = fencing_topology(document)
+    known = nodes(document) if any(level.target_attribute for level in topology) else ()
+    levels = tuple(each for level in topology for each in _levels(level, known))
+    return DevicesChanged(devices, levels, concurrent, watchdog_ms, hosts)
+
+
+def watchdog_devices(document: Document) -> list[Device]:
+    """Return the enabled devices that stand for the nodes' own watchdogs."""
+    return [device for device in _enabled_devices(document) if device.agent == SELF_FENCING]
+
+
+def _enabled_devices(document: Document) -> list[Device]:
+    # A stopped device must not be used. The administrator may know that its results cannot be trusted.
+    every = [device for device in fencing_devices(document) if device.meta.get("target-role", "").lower() != "stopped"]
+    return [Device(each.id, each.type, each.parameters, each.meta.get("provides", "").lower()) for each in every]
+
+
+def device_query(document: Document, question: Question, name: str, timeout_ms: int) -> DeviceQuery:
+    """Prepare a query. A stopped device never fences, but it can be queried by name before it is enabled."""
+    if question == "devices":
+        return DeviceQuery(devices_of(document, concurrent=True), question, name, timeout_ms)
+    every = tuple(Device(each.id, each.type, each.parameters) for each in fencing_devices(document))
+    return DeviceQuery(DevicesChanged(every), question, name, timeout_ms)
+
+
+def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[TopologyLevel]:
+    """Convert a configured fencing level for the fencer. A name or pattern may also match unconfigured nodes."""
+    if level.target:
+        yield TopologyLevel(level.target, level.index, level.devices)
+    elif level.target_pattern:
+        yield TopologyLevel(level.target_pattern, level.index, level.devices, "pattern")
+    else:
+        for node in known:
+            if node.attributes.get(level.target_attribute) == level.target_value:
+                yield TopologyLevel(node.uname, level.index, level.devices, "attribute")
+
+
+class AgentRuns:
+    """Maps the fencer's run numbers to lrmd's request numbers for the fence agent calls in progress."""
+
+    def __init__(self) -> None:
+        self._runs: dict[int, RunAgent] = {}
+        self._requests: dict[int, int] = {}
+
+    def begin(self, request: int, effect: RunAgent) -> RunOnce:
+        """Register a fence agent call and return the lrmd message that starts it."""
+        self._runs[request] = effect
+        self._requests[effect.run] = request
+        agent = AgentName("stonith", "", effect.agent)
+        return RunOnce(request, agent, effect.action, effect.timeout_ms, effect.parameters, effect.device)
+
+    def request_of(self, run: int) -> int | None:
+        """Stop tracking an abandoned agent call and return its lrmd request number, if any."""
+        request = self._requests.pop(run, None)
+        if request is not None:
+            self._runs.pop(request, None)
+        return request
+
+    def ran(self, answer: Ran, wall: int) -> AgentRan | None:
+        """Convert lrmd's reply into a fencer event, or return None if it belongs to no tracked call."""
+        run = self._runs.pop(answer.request, None)
+        if run is None:
+            return None
+        self._requests.pop(run.run, None)
+        errors = answer.errors
+        if answer.status is OperationStatus.TIMEOUT:
+            errors = f"{errors}\nno answer within {run.timeout_ms / 1000:g} s".lstrip()
+        code = answer.exit_code if answer.status is OperationStatus.DONE else None
+        return AgentRan(run.run, code, answer.output, errors, WallSeconds(wall))
+
+    def lost(self) -> None:
+        """Discard all tracked calls after lrmd has died."""
+        self._runs.clear()
+        self._requests.clear()

@@ -1,0 +1,65 @@
+"""Fetches the certificates for remote nodes from a peer, if this member was offline when they were created."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from cib.configuration import nodes
+from cib.document import Document
+from crmd.helper_process import HelperProcess
+from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER
+from ipc.log.record import Note
+from ipc.module_command import child_command
+
+PAUSE_S_MIN, PAUSE_S_MAX = 1.0, 120.0
+"""The bounds of the exponential backoff between attempts."""
+
+
+def is_in_use(document: Document) -> bool:
+    """Return whether any remote node has a certificate registered in the CIB."""
+    return any(node.kind == "remote" and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document))
+
+
+class AuthorityFetch:
+    """Fetches this member's missing certificate for remote nodes whenever the CIB shows that it is needed."""
+
+    def __init__(self, config: Path, note: Callable[[Note], None], command: Sequence[str] | None = None) -> None:
+        """Create the task. Tests can pass `command` to replace the process that fetches the certificate."""
+        self._own = config / DIRECTORY / MEMBER
+        self._note = note
+        self._command = list(command) if command is not None else child_command("crmsh.tools.fetch_authority")
+        self._version: object = None
+        self._needed = asyncio.Event()
+
+    def follow(self, document: Document) -> None:
+        """Check whether the certificate is needed after a CIB change."""
+        if document.version.configuration != self._version:
+            self._version = document.version.configuration
+            (self._needed.set if is_in_use(document) else self._needed.clear)()
+
+    async def run(self) -> None:
+        """Fetch the certificate, with retries, whenever it is needed and missing, until cancelled."""
+        pause_s = PAUSE_S_MIN
+        while await self._needed.wait():
+            if not self._own.exists():
+                with suppress(OSError):
+                    await HelperProcess().run(self._command)
+                if self._own.exists():
+                    self._note(
+                        Note(
+                            "notice",
+                            "remote.authority",
+                            "fetched the certificate for connecting to remote nodes from another cluster node",
+                        )
+                    )
+                elif pause_s < PAUSE_S_MAX <= 2 * pause_s:
+                    text = (
+                        "this node has no certificate for connecting to remote nodes and cannot fetch one; "
+                        "run 'crm cluster check'"
+                    )
+                    self._note(Note("warning", "remote.no_authority", text))
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, PAUSE_S_MAX)

@@ -1,0 +1,110 @@
+"""The certificates and user file in a node's `remote/` directory, and the TLS contexts built from them.
+
+Like authkeys, the directory is identical on all nodes. A remote client needs only a copy of `ca.pem`.
+"""
+
+from __future__ import annotations
+
+import os
+import ssl
+import stat
+from pathlib import Path
+
+from crmd.remote_access.users import RemoteUsers, read_users
+from ipc.size_limits import CONFIGURATION_BYTES_MAX, MIB
+
+CA = "ca.pem"
+"""The public certificate of the CA that signs the nodes' and the users' certificates."""
+CA_KEY = "ca.key"
+SERVER = "server.pem"
+"""Key and certificate of the nodes."""
+USERS = "users"
+SESSIONS = "console.key"
+"""The key that signs web console sessions."""
+FILE_BYTES_MAX = 1024 * 1024
+OWN_CA = "Pacekeeper remote access"
+"""The organisation name of the CA that `crm cluster remote` creates.
+
+This CA issues server certificates for one cluster only, so clients need not check the host name.
+"""
+DEFAULT_PORT = 9898
+REQUEST_BYTES_MAX = CONFIGURATION_BYTES_MAX + MIB
+"""The maximum size of a remote request, which is enough to replace the whole configuration."""
+
+
+class UnusableFile(Exception):
+    """Raised if a required file is missing or invalid. The message explains the fix."""
+
+
+def stamp(directory: Path) -> tuple[tuple[int, int, int], ...]:
+    """Return a value that changes whenever a certificate or the user file is modified, including its permissions."""
+    found = []
+    for name in (CA, SERVER, USERS):
+        try:
+            status = (directory / name).stat()
+            found.append((status.st_ctime_ns, status.st_ino, status.st_size))
+        except OSError:
+            found.append((0, 0, 0))
+    return tuple(found)
+
+
+def users_of(directory: Path) -> RemoteUsers:
+    """Read the remote users, or raise `UnusableFile`."""
+    return read_users(read_private(directory / USERS).decode(errors="replace"))
+
+
+def server_context(directory: Path) -> ssl.SSLContext:
+    """Return the server's TLS context, or raise `UnusableFile`. A client certificate is optional but is verified."""
+    read_private(directory / SERVER)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.verify_mode = ssl.CERT_OPTIONAL
+    context.options |= ssl.OP_NO_TICKET | ssl.OP_NO_RENEGOTIATION
+    context.num_tickets = 0
+    try:
+        context.load_cert_chain(directory / SERVER)
+        context.load_verify_locations(directory / CA)
+    except OSError as error:
+        raise UnusableFile(f"cannot load the certificates in {directory}: {error.strerror or error}") from error
+    return context
+
+
+def client_context(ca: Path) -> ssl.SSLContext:
+    """Return a client TLS context that verifies the server against `ca`, or raise `UnusableFile`."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    try:
+        context.load_verify_locations(ca)
+    except OSError as error:
+        text = f"cannot load the cluster's CA certificate ({ca}: {error.strerror or error})"
+        raise UnusableFile(
+            f"{text}: copy remote/{CA} from the directory that contains ha.cf on a cluster node, and set "
+            "CIB_ca_file to the copy"
+        ) from error
+    context.check_hostname = not all(_organisation(known) == OWN_CA for known in context.get_ca_certs())
+    return context
+
+
+def _organisation(certificate: object) -> str:
+    subject = certificate.get("subject", ()) if isinstance(certificate, dict) else ()
+    return next((value for names in subject for name, value in names if name == "organizationName"), "")
+
+
+def read_private(path: Path) -> bytes:
+    """Read a secret file. Raise `UnusableFile` if it is unreadable or accessible to other users."""
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
+        try:
+            status = os.fstat(descriptor)
+            if not stat.S_ISREG(status.st_mode):
+                raise UnusableFile(f"{path} is not a regular file")
+            if status.st_uid not in (0, os.geteuid()) or status.st_mode & 0o077:
+                raise UnusableFile(f"{path} must be accessible only to root. Run: chown root {path}; chmod 600 {path}")
+            return os.read(descriptor, FILE_BYTES_MAX)
+        finally:
+            os.close(descriptor)
+    except OSError as error:
+        raise UnusableFile(
+            f"cannot read {path} ({error.strerror}): run 'crm cluster remote enable' to create it, or "
+            "copy the directory from a node that has it"
+        ) from error

@@ -1,0 +1,101 @@
+"""Select the CIB that a command works on (live, file or shadow) from the environment."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from crmsh.invocation.shadow_copies import shadow_path
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+from manage.backend import Backend, FileBackend, LiveBackend
+from manage.common.failure import Failure
+
+
+def acting_user() -> str:
+    """Return the user named by CIB_user. The cluster honours this variable only for root and hacluster."""
+    return os.environ.get("CIB_user", "")  # noqa: SIM112
+
+
+def is_live() -> bool:
+    """Return whether the environment selects the live CIB rather than a file or a shadow CIB."""
+    return not os.environ.get("CIB_file") and not os.environ.get("CIB_shadow")  # noqa: SIM112
+
+
+def open_backend(
+    shadow: str = "", environ: dict[str, str] | None = None, timeout_s: float = 0, user: str | None = None
+) -> Backend:
+    """Open the CIB selected by `shadow` or the environment, by default the live CIB.
+
+    The shadow name "live" selects the source of shadow CIBs: CIB_file if set, otherwise the cluster. `timeout_s` limits
+    the wait for each reply (0 uses the client's default). `user` is the user whose ACLs apply, by default
+    `acting_user`.
+    """
+    env = dict(os.environ) if environ is None else environ
+    if shadow and shadow != "live":
+        return file_backend(str(shadow_path(shadow)), shadow, user)
+    if path := env.get("CIB_file"):
+        return file_backend(path, user=user)
+    if not shadow and (name := env.get("CIB_shadow")):
+        return file_backend(str(shadow_path(name)), name, user)
+    return live_backend(timeout_s, user)
+
+
+def reject_on_trial_copy(backend: Backend, what: str) -> None:
+    """Raise Failure if a command that affects real machines is used with a shadow CIB or a CIB file.
+
+    A CIB file is allowed if the cluster is not running on this machine, because it is then not a trial copy.
+    """
+    if backend.live:
+        return
+    is_shadow = os.path.exists(shadow_path(backend.name))
+    if is_shadow or _node_runs():
+        where = f"the {'shadow CIB' if is_shadow else 'file'} {backend.name}"
+        text = f"{what} affects the real cluster nodes, so it cannot be used with {where}: nothing was done"
+        raise Failure(exit_codes.UNSAFE, text)
+
+
+def _node_runs() -> bool:
+    """Return whether the cluster is running on this machine.
+
+    The socket may be stale, so try to connect. If access is denied, assume that the cluster is running.
+    """
+    try:
+        BlockingConnection(NodeDirectories.from_environment().heartbeat_socket).close()
+    except DaemonUnreachable as error:
+        return isinstance(error.__cause__, (PermissionError, BlockingIOError, TimeoutError))
+    return True
+
+
+def live_backend(timeout_s: float = 0, user: str | None = None) -> LiveBackend:
+    """Open the live CIB. For the arguments, see `open_backend`."""
+    return LiveBackend(timeout_s, acting_user() if user is None else user, _print_info)
+
+
+def file_backend(path: str, name: str = "", user: str | None = None) -> FileBackend:
+    """Open a CIB file, or standard input for `-`. For `user`, see `open_backend`."""
+    kind = _StandardStreams if path == "-" else FileBackend
+    return kind(path, name, acting_user() if user is None else user)
+
+
+def _print_info(sentence: str) -> None:
+    sys.stderr.write(f"INFO: {sentence}\n")
+
+
+class _StandardStreams(FileBackend):
+    """A backend that reads the CIB from standard input and writes the changed CIB to standard output."""
+
+    _data: bytes | None = None
+
+    def content(self) -> bytes:
+        """Return the last document written, or else standard input, which is read only once."""
+        if self._data is None:
+            self._data = sys.stdin.buffer.read()
+        return self._data
+
+    def write(self, data: bytes) -> None:
+        """Write the document to standard output."""
+        self._data = data
+        sys.stdout.buffer.write(data)
+        sys.stdout.buffer.flush()

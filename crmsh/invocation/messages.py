@@ -1,0 +1,26 @@
+"""Print INFO, WARNING and ERROR messages, with colour and line wrapping on a terminal."""
+
+from __future__ import annotations
+
+import os
+from typing import TextIO
+
+from crmsh.invocation.line_wrapping import wrapped
+
+_COLOURS = {"ERROR": "31;1", "WARNING": "33;1", "INFO": "32;1"}
+
+
+def has_colours(stream: TextIO, display: str = "") -> bool:
+    """Return whether output to `stream` should be coloured. For `display`, see `ShellSession`."""
+    if display in ("plain", "uppercase") or (os.environ.get("NO_COLOR") and display != "color-always"):
+        return False
+    return display == "color-always" or (stream.isatty() and os.environ.get("TERM") != "dumb")
+
+
+def write_message(stream: TextIO, level: str, text: str, line_number: int = 0, display: str = "") -> None:
+    """Write a message, prefixed with its level and, unless `line_number` is 0, the input line that it refers to."""
+    number = f"{line_number}: " if line_number else ""
+    if stream.isatty():
+        text = wrapped(f"{level}: {number}{text}").removeprefix(f"{level}: {number}")
+    shown = f"\x1b[{_COLOURS.get(level, '0')}m{level}\x1b[0m" if has_colours(stream, display) else level
+    stream.write(f"{shown}: {number}{text}\n")

@@ -1,0 +1,108 @@
+"""Commands that run agents directly: validate parameters, run one action, or test a resource on nodes."""
+
+from __future__ import annotations
+
+import os
+
+from crmsh.levels.framework import CommandError, ShellSession
+from lrmd.messages import AgentName, Operation
+from manage.actions.node_commands import run_on
+from manage.agents.agent_process import LocalAgentResult, run_agent_locally
+from manage.agents.manual_operations import UNNAMED, format_operation_result, operation_of, primitive_of
+from manage.agents.ocf_conformance import check_conformance
+from manage.common.option_parser import named_values
+from manage.language.agent_names import find_agent
+from manage.language.objects import AgentSpec
+from manage.status.queries import active_nodes
+
+_CHECK_MS = 20_000
+_NOT_RUNNING = 7
+_TRIALS = (("--force-check", _NOT_RUNNING), ("--force-start", 0), ("--force-check", 0), ("--force-stop", 0))
+"""The steps of a resource test, each with its expected exit code."""
+TRIAL_S = 600
+
+
+def _report_result(session: ShellSession, action: str, operation: Operation, ran: LocalAgentResult) -> None:
+    session.out(f"{format_operation_result(action, operation, ran)}\n{ran.out}{ran.err}".rstrip())
+    if ran.code:
+        raise CommandError(f"{action} failed" + (f": {ran.reason}" if ran.reason else ""), rc=ran.code)
+
+
+def validate_agent(session: ShellSession, arguments: list[str]) -> None:
+    """Run an agent's validate-all action on the parameters given on the command line."""
+    try:
+        agent = find_agent(arguments[0])
+    except ValueError as error:
+        raise CommandError(str(error)) from None
+    given = named_values(arguments[1:])
+    name = AgentName(agent.standard, agent.provider, agent.type)
+    operation = Operation(UNNAMED, name, "validate-all", 0, _CHECK_MS, given)
+    _report_result(session, "validate", operation, run_agent_locally(operation))
+
+
+def examine_agent(session: ShellSession, arguments: list[str]) -> None:
+    """Run the OCF conformance checks on an agent and report each result."""
+    file = arguments[0] if "/" in arguments[0] else ""
+    if file and not os.path.isfile(file):
+        raise CommandError(f"there is no file {file}")
+    try:
+        agent = AgentSpec("ocf", "test", os.path.basename(file)) if file else find_agent(arguments[0])
+    except ValueError as error:
+        raise CommandError(str(error)) from None
+    if agent.standard != "ocf":
+        raise CommandError(f"'{arguments[0]}' is not an OCF agent; only OCF agents can be tested")
+    name = AgentName(agent.standard, agent.provider, agent.type)
+    steps = wrong = advice = 0
+    for finding in check_conformance(name, os.path.abspath(file) if file else "", named_values(arguments[1:])):
+        steps += 1
+        advice += not finding.good and finding.is_advice
+        wrong += not finding.good and not finding.is_advice
+        verdict = "right" if finding.good else f"{'advice' if finding.is_advice else 'wrong'}: {finding.said}"
+        session.out(f"{finding.what}: {verdict}")
+    if wrong:
+        raise CommandError(f"{agent.type} is not ready for a cluster: {wrong} of {steps} checks failed")
+    session.out(f"{agent.type} passed all {steps} checks" + (f", {advice} of them with advice" if advice else ""))
+
+
+def validate_resource(session: ShellSession, arguments: list[str]) -> None:
+    """Run validate-all on a resource, with the parameters in the working copy."""
+    operation = operation_of(session.copy.text.encode(), arguments[0], "validate-all", os.uname().nodename)
+    _report_result(session, "validate", operation, run_agent_locally(operation))
+
+
+def run_agent_action(session: ShellSession, arguments: list[str]) -> None:
+    """Run an agent action on this node for a resource that is in maintenance mode or unmanaged."""
+    name, action = arguments
+    data = session.backend.read()
+    if not _is_unmanaged(data, name) and not session.force:
+        raise CommandError(
+            f"'{name}' is not in maintenance mode, so the cluster would interfere: run 'crm maintenance "
+            f"on {name}' first"
+        )
+    operation = operation_of(data, name, action, os.uname().nodename)
+    _report_result(session, action, operation, run_agent_locally(operation))
+
+
+def _is_unmanaged(data: bytes, name: str) -> bool:
+    cluster, resource = primitive_of(data, name)
+    return resource.maintenance or not resource.managed or cluster.options.maintenance_mode
+
+
+def try_resources(session: ShellSession, arguments: list[str]) -> None:
+    """Start, monitor and stop resources on the given nodes, bypassing the cluster. The resources must be stopped."""
+    known = session.copy.names("primitive", "group", "clone", "master", "bundle")
+    names = [word for word in arguments if word in known]
+    nodes = [word for word in arguments if word not in known] or [os.uname().nodename]
+    for name in names:
+        if where := active_nodes(session.copy.base, name):
+            raise CommandError(f"'{name}' runs on {', '.join(where)}: stop it first")
+    failed = False
+    for name in names:
+        for step, expected in _TRIALS:
+            for ran in run_on(nodes, ["crm_resource", step, "-r", name], TRIAL_S):
+                good = ran.reached and ran.code == expected
+                wrong = f"exit code {ran.code}, not {expected}: {ran.err.strip() or ran.out.strip()}"
+                session.out(f"{ran.node}: {name} {step.removeprefix('--force-')}: {'right' if good else wrong}")
+                failed = failed or not good
+    if failed:
+        raise CommandError("the resource test failed: see the results above")

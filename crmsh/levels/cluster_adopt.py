@@ -1,0 +1,205 @@
+"""`crm cluster adopt`: migrate one node at a time from Pacemaker or Heartbeat, or roll the migration back."""
+
+from __future__ import annotations
+
+import os
+import time
+
+from cib.configuration import nodes
+from cib.document import Document
+from crmsh.levels import cluster_adopt_heartbeat
+from crmsh.levels.command_progress import wait_until_idle
+from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
+from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.migration_steps import refuse, run_step, wait_for_controller
+from heartbeat.messages import Member, Status
+from host.adoption import (
+    cib_secrets,
+    departure_marks,
+    from_heartbeat,
+    from_pacemaker,
+    heartbeat_control,
+    ticket_transfer,
+)
+from host.adoption.config_conversion import our_cib
+from host.adoption.from_pacemaker import PacemakerCluster
+from host.adoption.preflight import KEEP
+from host.joining.member_admission import ask_status
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.editing import set_property
+from manage.backend import BackendError
+from manage.configuration.systemd_units_check import check_units
+from manage.configuration.verify import verify_cib
+
+BACK = "--back"
+_JOINS_S_MAX = 180.0
+_POLL_S = 0.5
+_DIFFERENT = """\
+differences after the migration:
+  the nodes communicate as configured in /etc/ha.d/ha.cf (UDP port 694) instead of corosync.conf
+  a node failure is detected after the deadtime set in ha.cf
+  existing fail counts are cleared"""
+_DIFFERENT_ON_COROSYNC = """\
+differences after the migration:
+  Corosync keeps running unchanged, and the nodes also use TCP port 694
+  existing fail counts are cleared"""
+
+
+@with_confirmation_flags
+def adopt(session: ShellSession, arguments: list[str]) -> None:
+    """Migrate this node to Pacekeeper without stopping its resources, or roll back with `--back`."""
+    require_live_cib(session)
+    unknown = [word for word in arguments if word not in (BACK, KEEP)]
+    if unknown:
+        raise CommandError(f"adopt: unknown option '{unknown[0]}': expected {KEEP}, {BACK} or -y")
+    if BACK in arguments:
+        if from_heartbeat.is_adopted(NodeDirectories.from_environment()):
+            cluster_adopt_heartbeat.roll_back(session)
+        else:
+            _roll_back(session)
+        return
+    if heartbeat_control.runs():
+        if KEEP in arguments:
+            raise CommandError(
+                f"adopt: {KEEP} does not apply to a Heartbeat cluster; to switch to Corosync after the "
+                "migration, run 'crm cluster engine corosync'"
+            )
+        cluster_adopt_heartbeat.adopt(session)
+        return
+    theirs = run_step(lambda: from_pacemaker.inspect_cluster(keeps_corosync=KEEP in arguments))
+    refuse(from_pacemaker.migration_objections(theirs))
+    _print_migration_summary(session, theirs)
+    if session.dry_run:
+        return
+    can_prompt(session)
+    if not session.confirm("Migrate this node to Pacekeeper now? Its resources keep running"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
+    left = run_step(lambda: from_pacemaker.adopt(theirs, NodeDirectories.from_environment(), session.info))
+    wait_for_controller(session)
+    _transfer_tickets(session, left)
+    if theirs.keeps_corosync:
+        _wait_for_configuration(session)
+    session.info(f"{_here()} has been migrated to Pacekeeper")
+    if theirs.others:
+        session.info(
+            f"now run the same command on {', then on '.join(theirs.others)}; nothing is started, "
+            "stopped or fenced until all nodes are migrated"
+        )
+    else:
+        session.info("all nodes are migrated: check 'crm status', then run 'crm maintenance off'")
+
+
+def _transfer_tickets(session: ShellSession, left: Document) -> None:
+    """Wait for the cluster's CIB, then copy Pacemaker's ticket states into it.
+
+    On timeout, raise CommandError with the commands to run manually.
+    """
+    until, why = time.monotonic() + _JOINS_S_MAX, "this node has not joined the others"
+    while ticket_transfer.marks(left):
+        try:
+            ours = Document.from_bytes(session.backend.read())
+            if nodes(ours):
+                if requests := ticket_transfer.merge_requests(ticket_transfer.changes_to_transfer(left, ours)):
+                    session.backend.apply(requests)
+                return
+        except BackendError as error:
+            why = error.text
+        if time.monotonic() > until:
+            grants = tuple(f"  crm site ticket grant {name}" for name in ticket_transfer.granted(left))
+            text = (
+                f"{_here()} has been migrated, but its tickets could not be transferred ({why}): check them "
+                "before you end maintenance mode"
+            )
+            raise CommandError(text, grants)
+        time.sleep(_POLL_S)
+
+
+def _wait_for_configuration(session: ShellSession) -> None:
+    """Wait until this node has a DC.
+
+    The next node must find this one in the Corosync process group, or it imports its own configuration.
+    """
+    until = time.monotonic() + _JOINS_S_MAX
+    while not session.backend.client().state().dc:
+        if time.monotonic() > until:
+            raise CommandError(f"{_here()} has been migrated, but has no DC: run 'heartbeat status' for the reason")
+        time.sleep(_POLL_S)
+
+
+def _here() -> str:
+    return os.uname().nodename
+
+
+def _print_migration_summary(session: ShellSession, theirs: PacemakerCluster) -> None:
+    """Print which parts of the configuration will be migrated. Raise CommandError if it violates the schema."""
+    document = our_cib(theirs.document)
+    reports = verify_cib(document)
+    errors = tuple(f"  {each.sentence()}" for each in reports if each.code.startswith("schema."))
+    if errors:
+        raise CommandError("cannot migrate because the configuration has errors; nothing was changed", errors)
+    root = Document.from_bytes(document).root
+    counts = {
+        "nodes": len(root.findall("configuration/nodes/node")),
+        "resources": len([each for each in root.iter("primitive") if each.get("class") != "stonith"]),
+        "fencing devices": len([each for each in root.iter("primitive") if each.get("class") == "stonith"]),
+        "constraints": len(root.findall("configuration/constraints/*")),
+    }
+    session.out("migrated unchanged: " + ", ".join(f"{count} {what}" for what, count in counts.items()))
+    for what, names in {
+        "secrets of this node": [*theirs.secrets],
+        "granted tickets": ticket_transfer.granted(theirs.document),
+        "settings for heartbeat.service": theirs.settings.lines(),
+    }.items():
+        if names:
+            session.out(f"{what}: {', '.join(names)}")
+    doubts = [each.sentence() for each in (*reports, *check_units(root))]
+    doubts += [*cib_secrets.missing(theirs.document, theirs.secrets), *theirs.settings.left]
+    of_votes = () if theirs.keeps_corosync else theirs.corosync.of_votes
+    doubts += [f"corosync.conf: {name} is not migrated: each node has one vote" for name in of_votes]
+    for sentence in doubts:
+        session.warning(sentence)
+    session.out(_DIFFERENT_ON_COROSYNC if theirs.keeps_corosync else _DIFFERENT)
+
+
+def _roll_back(session: ShellSession) -> None:
+    directories = NodeDirectories.from_environment()
+    run_step(lambda: from_pacemaker.read_rollback_state(directories))
+    status = _check_rollback(session, "nothing was changed")
+    keeps_corosync = status.engine == "corosync"
+    theirs = "Pacemaker" if keeps_corosync else "Corosync and Pacemaker"
+    if session.dry_run:
+        session.out(f"{_here()} would be rolled back to {theirs} without stopping its resources")
+        set_property(session.backend, "maintenance-mode", "true")
+        return
+    can_prompt(session)
+    if not session.confirm(f"Roll this node back to {theirs}? Its resources keep running"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
+    # Force the write: on a shared Corosync ring, the last Pacekeeper nodes have quorum but are not a majority.
+    set_property(session.backend, "maintenance-mode", "true", force=keeps_corosync)
+    if keeps_corosync:
+        me = Member(status.node, status.generation)
+        session.backend.apply(departure_marks.marking(Document.from_bytes(session.backend.read()), [me]), force=True)
+    wait_until_idle(session)
+    # Check again: every node that is still a member after the mark was written has received it.
+    _check_rollback(session, "it keeps running in maintenance mode")
+    ours = Document.from_bytes(session.backend.read())
+    if requests := ticket_transfer.merge_requests(ticket_transfer.status_with_marks(ticket_transfer.marks(ours))):
+        session.backend.apply(requests)
+    staying = run_step(lambda: from_pacemaker.roll_back(ours, directories, session.info, keeps_corosync=keeps_corosync))
+    if staying:
+        session.info(f"now run the same command on {', then on '.join(staying)}; until then Pacemaker starts nothing")
+    session.info(f"{_here()} runs Pacemaker again. When all nodes are rolled back, end maintenance mode:")
+    session.info("  crm_attribute --type crm_config --name maintenance-mode --update false")
+
+
+def _check_rollback(session: ShellSession, outcome: str) -> Status:
+    """Return this node's status, or raise CommandError if a rollback is not safe."""
+    ours = Document.from_bytes(session.backend.read())
+    status = run_step(lambda: ask_status(NodeDirectories.from_environment()))
+    against = run_step(
+        lambda: list(from_pacemaker.rollback_objections(ours, status, NodeDirectories.from_environment()))
+    )
+    if against:
+        lines = tuple(f"  {each.text}: {each.remedy}" for each in against)
+        raise CommandError(f"cannot roll this node back to Pacemaker; {outcome}", lines)
+    return status

@@ -1,0 +1,64 @@
+"""Read-only `crm resource` commands: status, location, constraints, operations and scores."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from crmsh.levels.framework import ShellSession
+from crmsh.levels.root_commands import report_leftover_constraints
+from crmsh.tools import crm_mon
+from crmsh.tools.resource_history import operation_lines
+from ipc.lazy_import import on_demand
+from manage.actions.cleanup_targets import check_resource
+from manage.actions.editing import read_copy
+from manage.configuration.references import constraints_of, refers_to
+from manage.configuration.show import text_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.resource_location import location_lines
+
+if TYPE_CHECKING:
+    from manage.configuration import plan
+else:
+    plan = on_demand("manage.configuration.plan")
+
+
+def operations(session: ShellSession, arguments: list[str]) -> None:
+    """Print the operations recorded in a resource's history."""
+    data = session.backend.parsed()
+    if arguments:
+        check_resource(WorkingCopy(data.root), arguments[0])
+    session.out("\n".join(operation_lines(data, *arguments)))
+
+
+def status(session: ShellSession, arguments: list[str]) -> None:
+    """Print the status of all resources, or the location of the named ones."""
+    if arguments:
+        locate(session, arguments)
+        return
+    options = ["-1", "--exclude=all", "--include=resources", "-r"]
+    crm_mon.run(options, session.backend, session.out_stream, session.err_stream, colours=session.colours)
+    report_leftover_constraints(session)
+
+
+def locate(session: ShellSession, arguments: list[str]) -> None:
+    """Print the nodes on which each resource is running."""
+    data = session.backend.parsed()
+    copy = WorkingCopy(data.root)
+    for name in arguments:
+        check_resource(copy, name)
+        running, missing = location_lines(data, name)
+        session.out("\n".join(running))
+        for line in missing:
+            session.err_stream.write(f"{line}\n")
+
+
+def constraints(session: ShellSession, arguments: list[str]) -> None:
+    """Print the constraints that refer to a resource."""
+    copy = read_copy(session.backend)
+    found = [element for element in constraints_of(copy.root) if refers_to(element, arguments[0])]
+    session.out(text_of(copy, found, session.style))
+
+
+def scores(session: ShellSession, arguments: list[str]) -> None:
+    """Print each resource's placement score on each node."""
+    session.out("\n".join(plan.scores_of(session.backend.parsed())))

@@ -1,0 +1,110 @@
+"""`crm history` commands that select the source, time range, nodes and level of detail."""
+
+from __future__ import annotations
+
+import re
+import time
+
+from cib.values.scalars import ValueFormatError
+from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
+from ipc.text.integers import is_number
+from manage.history.browser import HistoryBrowser
+from manage.history.source import open_source
+from manage.history.time_formats import parse_time
+from pengine.local_timezone import process_zone
+
+
+def source(session: ShellSession, arguments: list[str]) -> None:
+    """Select the history source, or print the current one."""
+    if not arguments:
+        session.out(history_of(session).source.name)
+        return
+    chosen = open_source(arguments[0])
+    session.history = HistoryBrowser(chosen)
+    nodes = ", ".join(node.name for node in chosen.nodes)
+    session.info(f"the history source is now {chosen.name} (nodes: {nodes})")
+
+
+def limit(session: ShellSession, arguments: list[str]) -> None:
+    """Set the time range. Without arguments, restore the default."""
+    history, now, zone = history_of(session), int(time.time()), process_zone()
+    try:
+        ends = [parse_time(word, now, zone) if word else None for word in arguments]
+    except ValueFormatError as error:
+        raise CommandError(str(error)) from None
+    since, until = (*ends, None, None)[:2]
+    if since is not None and until is not None and since >= until:
+        raise CommandError(f"'{arguments[0]}' is not before '{arguments[1]}'")
+    history.since, history.until = since, until
+    session.info(f"time frame: {history.frame_text}")
+
+
+def refresh(session: ShellSession, arguments: list[str]) -> None:
+    """Read the source again."""
+    history = history_of(session)
+    history.source = open_source(history.source.name)
+
+
+def detail(session: ShellSession, arguments: list[str]) -> None:
+    """Set the level of detail of log output."""
+    if not is_number(arguments[0]):
+        raise CommandError(f"invalid level of detail '{arguments[0]}': use 0 for important entries or 1 for all")
+    history_of(session).detail = int(arguments[0])
+
+
+def setnodes(session: ShellSession, arguments: list[str]) -> None:
+    """Restrict the history to the given nodes."""
+    history_of(session).choose_nodes(arguments)
+
+
+def exclude(session: ShellSession, arguments: list[str]) -> None:
+    """Add, show or clear the patterns of log lines to hide."""
+    history = history_of(session)
+    if not arguments or arguments == ["show"]:
+        session.out("\n".join(history.excluded))
+        return
+    if arguments == ["clear"]:
+        history.excluded = ()
+        return
+    history.excluded += (_expression(arguments[0]).pattern,)
+
+
+def _expression(text: str) -> re.Pattern[str]:
+    try:
+        return re.compile(text)
+    except re.error as error:
+        raise CommandError(f"invalid regular expression '{text}': {error}") from None
+
+
+def info(session: ShellSession, arguments: list[str]) -> None:
+    """Print the source, the filters, and each node's transitions and log file."""
+    history = history_of(session)
+    session.out(f"Source: {'the files of this node' if history.source.live else history.source.name}")
+    session.out(f"Time frame: {history.frame_text}")
+    inputs = history.inputs()
+    for node in history.chosen:
+        own = [kept.name for kept in inputs if kept.node == node.name]
+        count = f"{len(own)} transitions, {own[0]} to {own[-1]}" if own else "no transitions"
+        session.out(f"Node {node.name}: {count}; log: {node.log or 'none'}")
+    if history.excluded:
+        session.out(f"Excluded: {', '.join(history.excluded)}")
+    if history.source.live:
+        session.info("to include the other nodes, run 'crm report DEST', then 'crm history source DEST'")
+
+
+def saved_session(session: ShellSession, arguments: list[str]) -> None:
+    """Save, load, delete or list named history sessions."""
+    if not arguments:
+        session.out("\n".join(saved_names()))
+        return
+    if arguments[0] not in ("save", "load", "delete") or len(arguments) != 2:
+        raise CommandError("expected: session save NAME, session load NAME or session delete NAME")
+    verb, name = arguments
+    if verb == "save":
+        save(name, history_of(session), session.backend)
+        session.info(f"to resume this session, run 'crm -H {name} history'")
+    elif verb == "load":
+        session.history = load(name)
+    else:
+        delete(name)

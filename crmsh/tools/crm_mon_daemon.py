@@ -1,0 +1,82 @@
+"""`crm_mon --daemonize`: a background process that periodically writes the status to a file."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from crmsh.invocation.tool_runner import need_own_process
+from ipc import exit_codes
+from manage.common.durations import seconds
+from manage.common.failure import Failure
+from manage.common.option_parser import Option, Parsed, UsageError
+
+USUAL_INTERVAL = "5s"
+_OWN = ("daemonize", "pid-file", "interval", "output-to", "as-html", "once")
+
+
+def daemonize(given: Parsed, options: tuple[Option, ...], write: Callable[[list[str]], int]) -> int:
+    """Fork the background process and write its PID file. `write` runs `crm_mon` with the given arguments."""
+    target = given.get("as-html") or given.get("output-to")
+    if target in ("", "-"):
+        raise UsageError("--daemonize requires --output-to=FILE")
+    interval_s = max(seconds(given.get("interval", USUAL_INTERVAL), "--interval"), 1)
+    need_own_process()
+    note = Path(given.get("pid-file")) if given.get("pid-file") else None
+    if note is not None and _is_running(note, target):
+        return exit_codes.OK  # an agent's start action must be idempotent
+    new = f"{target}.{os.getpid()}"
+    arguments = [*_repeated(given, options), "--one-shot", f"--output-to={new}"]
+    process = os.fork()
+    if not process:
+        _write_forever(lambda: write(arguments), new, target, interval_s)
+    if note is not None:
+        try:
+            note.write_text(f"{process:>10}\n", encoding="ascii")
+        except OSError as error:
+            os.kill(process, 9)
+            raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {note}: {error.strerror}") from None
+    return exit_codes.OK
+
+
+def _is_running(note: Path, target: str) -> bool:
+    """Return whether the PID file names a running crm_mon.
+
+    Raise Failure if that process writes to a different file, because its PID would be lost.
+    """
+    try:
+        process = int(note.read_text(encoding="ascii"))
+        line = Path(f"/proc/{process}/cmdline").read_bytes()
+    except (OSError, ValueError):
+        return False
+    if b"crm_mon" not in line:
+        return False
+    if os.fsencode(target) + b"\0" not in line:
+        raise Failure(
+            exit_codes.ERROR,
+            f"{note}: crm_mon is already running as process {process}, with an output file other than {target}",
+        )
+    return True
+
+
+def _repeated(given: Parsed, options: tuple[Option, ...]) -> list[str]:
+    names = {option.key: option.names[-1] for option in options}
+    said = [f"{names[key]}={value}" if value else names[key] for key, value in given.given if key not in _OWN]
+    return [*said, *(["--output-as=html"] if given.has("as-html") else [])]
+
+
+def _write_forever(write: Callable[[], int], new: str, target: str, interval_s: float) -> None:
+    """Rewrite the status file until killed. The file is left unchanged while the cluster is unreachable."""
+    try:
+        os.setsid()
+        nowhere = os.open(os.devnull, os.O_RDWR)
+        for stream in range(3):
+            os.dup2(nowhere, stream)
+        while True:
+            if write() == exit_codes.OK:
+                os.replace(new, target)
+            time.sleep(interval_s)
+    finally:
+        os._exit(exit_codes.ERROR)

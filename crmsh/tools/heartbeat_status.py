@@ -1,0 +1,29 @@
+"""Query the local heartbeat daemon for its nodes, links and quorum."""
+
+from __future__ import annotations
+
+import msgspec
+
+from heartbeat.messages import Status, StatusQuery
+from ipc.access.permission_denied import NotPermitted
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+from manage.common.failure import Failure
+
+ASK_S_MAX = 5.0
+
+
+def ask_heartbeat(refused: int) -> Status | None:
+    """Return heartbeat's status, or None if it is not running.
+
+    Raise Failure with code `refused` if access is denied.
+    """
+    try:
+        with BlockingConnection(NodeDirectories.from_environment().heartbeat_socket, timeout_s=ASK_S_MAX) as connection:
+            connection.send(msgspec.msgpack.encode(StatusQuery()))
+            answer = msgspec.msgpack.decode(connection.receive(), type=Status | NotPermitted)
+    except (DaemonUnreachable, TimeoutError):
+        return None
+    if isinstance(answer, NotPermitted):
+        raise Failure(refused, answer.text)
+    return answer

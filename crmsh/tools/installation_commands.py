@@ -1,0 +1,99 @@
+"""`pacekeeper install`, `uninstall`, `place` and `take-back`, which manage system files and command names."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from crmd.remote_access.remote_node_certificates import is_remote_machine
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from heartbeat.systemd_unit import SYSTEMD
+from host.install import system_setup
+from host.install.locations import package_home
+from host.install.system_files import CONSOLE, REMOTE
+from host.joining import invitation_control, node_service, remoted_control
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+
+INSTALL = Tool(
+    "pacekeeper install",
+    "install the systemd units, log rotation, accounts, directories and command names",
+    (),
+    formats=("text",),
+    notes="""
+Run this after installing with pip. It does not start or enable any service. Commands that belong to other packages
+are not replaced until you run 'pacekeeper place'.
+""",
+)
+UNINSTALL = Tool(
+    "pacekeeper uninstall",
+    "stop the node and undo 'pacekeeper install', keeping configuration, state, logs and accounts",
+    (),
+    formats=("text",),
+)
+PLACE = Tool(
+    "pacekeeper place",
+    "make crm, crm_mon, cibadmin and the other commands run Pacekeeper's tools",
+    (),
+    formats=("text",),
+    notes="""
+Other packages' programs are renamed to NAME.distrib, where they continue to receive updates. The systemd unit
+'pacemaker' then controls this node. To undo this, run 'pacekeeper take-back'.
+""",
+)
+TAKE_BACK = Tool(
+    "pacekeeper take-back",
+    "undo 'pacekeeper place' and restore the other packages' commands",
+    (),
+    formats=("text",),
+)
+
+
+def main_install(argv: list[str] | None = None) -> int:
+    """Run `pacekeeper install`."""
+    return run(INSTALL, argv, _install)
+
+
+def main_uninstall(argv: list[str] | None = None) -> int:
+    """Run `pacekeeper uninstall`."""
+    return run(UNINSTALL, argv, _uninstall)
+
+
+def main_place(argv: list[str] | None = None) -> int:
+    """Run `pacekeeper place`."""
+    return run(PLACE, argv, lambda call: _apply_and_report(call, system_setup.claim, "file was moved aside"))
+
+
+def main_take_back(argv: list[str] | None = None) -> int:
+    """Run `pacekeeper take-back`."""
+    return run(TAKE_BACK, argv, lambda call: _apply_and_report(call, system_setup.release, "file was restored"))
+
+
+def _install(call: ToolCall) -> int:
+    call.print_text("".join(f"{line}\n" for line in system_setup.install()))
+    return exit_codes.OK
+
+
+def _uninstall(_call: ToolCall) -> int:
+    directories = NodeDirectories.from_environment()
+    if is_remote_machine(directories.config):
+        remoted_control.stop(directories)
+    if package_home() is None:  # a package's maintainer scripts have already stopped the services
+        _stop_all()
+    invitation_control.withdraw(directories)  # an open invitation would otherwise keep listening
+    system_setup.uninstall()
+    return exit_codes.OK
+
+
+def _stop_all() -> None:
+    """Stop the node and its auxiliary services, which could not shut down cleanly without their units."""
+    node_service.run_program([*node_service.own_command("heartbeat.command"), "stop"], seconds=node_service.STOP_S_MAX)
+    names = (CONSOLE, REMOTE, "heartbeat-arbiter.service")
+    beside = [name for name in names if Path("/etc/systemd/system", name).is_file()]
+    if beside and SYSTEMD.is_dir():
+        node_service.run_program(["systemctl", "disable", "--now", *beside])
+
+
+def _apply_and_report(call: ToolCall, change: Callable[[], list[Path]], what: str) -> int:
+    call.print_text("".join(f"{path}: the other package's {what}\n" for path in change()))
+    return exit_codes.OK

@@ -1,0 +1,218 @@
+"""Collect one node's data for a report: logs, scheduler inputs, configuration, status and versions.
+
+Unavailable items are reported and do not stop the collection.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from cib.disk.archive_listing import archived
+from cib.tree.xml import MalformedXml, parse_xml, to_text
+from crmd.incidents.storage import DIRECTORY, IncidentFiles
+from crmsh.tools.crm_mon import status_text
+from heartbeat.config.corosync_conf import readable
+from host.corosync import local_corosync
+from ipc.files.node_directories import NodeDirectories
+from ipc.version import VERSION
+from manage.backend import Backend, BackendError
+from manage.common.compression import packed
+from manage.common.failure import Failure
+from manage.history.log_files import lines_between
+from manage.history.scheduler_inputs import saved_inputs
+from manage.history.source import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
+from manage.report.masking import Masking
+from manage.report.request import ReportRequest
+from manage.text_diff import configuration_text
+from pengine.local_timezone import process_zone
+
+SYSTEM_LOGS = ("/var/log/syslog", "/var/log/messages")
+COMMANDS = ("uptime", "ip -brief address", "df -h", "free -m", "ps -eo pid,ppid,etime,rss,comm")
+"""The commands whose output goes into system.txt."""
+OF_COROSYNC = ("corosync -v", "corosync-cfgtool -n", "corosync-quorumtool -s", "corosync-cmapctl runtime.config.")
+COMMAND_S_MAX = 20
+
+
+class NodeCollector:
+    """Writes this node's report files to a directory. `problems` describes the items that are missing."""
+
+    def __init__(self, into: Path, request: ReportRequest, backend: Backend, directories: NodeDirectories) -> None:
+        self._into = into
+        self._request = request
+        self._backend = backend
+        self._directories = directories
+        self._masking = Masking(request.patterns)
+        self.problems: list[str] = []
+
+    def collect(self) -> None:
+        """Collect all files. Raise OSError if the report cannot be written."""
+        self._into.mkdir(parents=True, exist_ok=True)
+        log = Path(self._request.log) if self._request.log else log_of(self._directories)
+        self._log(log, LOG_NAMES[0])
+        for name in self._request.extra_logs:
+            self._log(Path(name), f"{Path(name).name}.txt")
+        self._write(ZONE_FILE, zone_name(os.environ.get("TZ", "")))
+        self._inputs()
+        self._incidents()
+        self._cib()
+        self._earlier_versions()
+        self._configuration_files()
+        if local_corosync.is_engine():
+            self._corosync()
+        self._write("versions.txt", _versions())
+        self._write("system.txt", "".join(self._masking.text(_command_output(command)) for command in COMMANDS))
+        if self._request.messages:
+            self._system_log()
+
+    def _write(self, name: str, text: str) -> None:
+        (self._into / name).write_text(text if text.endswith("\n") else text + "\n", encoding="utf-8")
+
+    def _log(self, path: Path, name: str) -> None:
+        if not path.is_file():
+            self.problems.append(f"there is no log {path}: specify the log file with -l")
+            return
+        self._lines(name, lambda: lines_between(path, self._request.since, self._request.until, process_zone()))
+
+    def _lines(self, name: str, lines: Callable[[], Iterator[tuple[float, str]]]) -> None:
+        try:
+            with (self._into / name).open("w", encoding="utf-8") as file:
+                for _, line in lines():
+                    file.write(f"{self._masking.text(line)}\n")
+        except PermissionError as error:
+            self.problems.append(f"{error.filename} cannot be read by this user")
+        except Failure as failure:
+            self.problems.append(failure.text)
+
+    def _inputs(self) -> None:
+        kept = self._directories.state / INPUTS
+        (self._into / INPUTS).mkdir(exist_ok=True)
+        try:
+            for each in saved_inputs(kept, "", self._request.since, self._request.until):
+                target = self._into / INPUTS / f"{each.name}.bz2"
+                target.write_bytes(packed(self._masking.document(each.read()), target.name))
+                os.utime(target, (each.at, max(each.at, int(each.path.stat().st_mtime))))
+        except (PermissionError, ValueError) as error:
+            self.problems.append(f"not all scheduler inputs could be read: {error}")
+
+    def _incidents(self) -> None:
+        since = self._request.since * 1000
+        try:
+            account = IncidentFiles(self._directories.state / DIRECTORY).account(since)
+        except PermissionError as error:
+            self.problems.append(f"{error.filename} cannot be read by this user")
+            return
+        account.since = account.since and max(account.since, since)
+        for step in (step for incident in account.incidents for step in incident.steps):
+            step.text = self._masking.text(step.text)
+        self._write(INCIDENTS, msgspec.json.encode(account).decode())
+
+    def _cib(self) -> None:
+        """Write the live CIB, or else the stored one, as XML and in crm syntax, and write the status if available."""
+        backend = self._backend
+        try:
+            data = backend.read()
+        except BackendError as error:
+            self.problems.append(f"the status is missing, and the configuration was read from disk: {error.text}")
+            try:
+                data = (self._directories.cib / "cib.xml").read_bytes()
+            except OSError as missing:
+                self.problems.append(f"there is no configuration: {missing}")
+                return
+        else:
+            self._write_generated("crm_mon.txt", lambda: status_text(backend))
+            with suppress(MalformedXml):
+                data = to_text(parse_xml(data)).encode()  # grep, diff and crmsh's history read it by lines
+        data = self._masking.document(data)
+        (self._into / "cib.xml").write_bytes(data)
+        self._write_generated("configuration.txt", lambda: configuration_text(data))
+
+    def _earlier_versions(self) -> None:
+        """Copy the archived configurations from the time range, and the last one before it."""
+        since, until = self._request.since, self._request.until
+        try:
+            for each in archived(self._directories.cib) if self._directories.cib.is_dir() else ():
+                path = Path(each.path)
+                at = path.stat().st_mtime
+                if at <= until:
+                    target = self._into / VERSIONS / path.name
+                    target.parent.mkdir(exist_ok=True)
+                    target.write_bytes(self._masking.document(path.read_bytes()))
+                    os.utime(target, (at, at))
+                if at < since:
+                    break
+        except OSError as error:
+            self.problems.append(f"not all earlier versions of the configuration could be read: {error.strerror}")
+
+    def _write_generated(self, name: str, text: Callable[[], str]) -> None:
+        try:
+            self._write(name, text())
+        except Failure as error:
+            self.problems.append(f"{name} is missing: {error.text}")
+
+    def _configuration_files(self) -> None:
+        """Copy ha.cf and haresources with their secrets masked. authkeys is never included."""
+        for name, masked in (("ha.cf", self._masking.ha_cf), ("haresources", self._masking.text)):
+            path = self._directories.config / name
+            if path.is_file():
+                try:
+                    self._write(name, masked(path.read_text(encoding="utf-8", errors="replace")))
+                except PermissionError:
+                    self.problems.append(f"{path} cannot be read by this user")
+
+    def _corosync(self) -> None:
+        """Collect corosync.conf, Corosync's link and quorum status, and its log. Its key is never included."""
+        self._write_generated(
+            "corosync.conf", lambda: self._masking.corosync_conf(readable(local_corosync.read_text()))
+        )
+        self._write("corosync.txt", "".join(map(_command_output, OF_COROSYNC)))
+        with suppress(Failure):  # already reported above
+            if log := local_corosync.read_root().get("logging.logfile"):
+                self._log(Path(log), "corosync.log")
+
+    def _system_log(self) -> None:
+        since, until = self._request.since, self._request.until
+        path = next((Path(name) for name in SYSTEM_LOGS if os.access(name, os.R_OK)), None)
+        if path is not None:
+            self._lines("messages.txt", lambda: lines_between(path, since, until, process_zone()))
+            return
+        command = ["journalctl", "--quiet", "--no-pager", "-o", "short-iso", f"--since=@{since}", f"--until=@{until}"]
+        try:
+            with subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
+                errors="replace",
+            ) as journal:  # fmt: skip
+                assert journal.stdout is not None
+                lines = journal.stdout
+                self._lines("messages.txt", lambda: ((0.0, line.rstrip("\n")) for line in lines))
+        except OSError:
+            self.problems.append("cannot read the system log: there is no readable log file and no journalctl")
+
+
+def _versions() -> str:
+    system = os.uname()
+    lines = [f"Pacekeeper {VERSION}", f"Python {sys.version.split()[0]}", f"{system.sysname} {system.release}"]
+    try:
+        with open("/etc/os-release", encoding="utf-8") as file:
+            lines += [line.partition("=")[2].strip().strip('"') for line in file if line.startswith("PRETTY_NAME=")]
+    except OSError:
+        pass  # the kernel version is enough
+    return "\n".join(lines)
+
+
+def _command_output(command: str) -> str:
+    """Run a command and return its output, headed by the command line."""
+    try:
+        done = subprocess.run(
+            command.split(), stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace",
+            timeout=COMMAND_S_MAX, check=False,
+        )  # fmt: skip
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return f"# {command}\n{error}\n\n"
+    return f"# {command}\n{done.stdout}{done.stderr}\n"

@@ -1,0 +1,76 @@
+"""A pool of pre-forked workers. Each worker exits after one call, so no state leaks between calls."""
+
+from __future__ import annotations
+
+import os
+import select
+import signal
+import socket
+import struct
+from collections.abc import Callable
+from typing import NoReturn
+
+from crmsh.warm.worker import release_streams
+
+CallHandler = Callable[[socket.socket, Callable[[], object]], None]
+"""Handles a connection. If it accepts the call, it invokes the callback and never returns."""
+
+_PID = struct.Struct("i")
+
+
+def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: int) -> None:
+    """Keep `ready` idle workers until the descriptor `end` becomes readable."""
+    taken, taker = os.pipe()
+    end_of_all, lifeline = os.pipe()
+    waiting: set[int] = set()
+    processes: dict[int, int] = {}
+    """Process ids by pidfd."""
+    poller = select.poll()
+    for descriptor in (taken, end):
+        poller.register(descriptor, select.POLLIN)
+    while True:
+        while len(waiting) < ready:
+            pid = os.fork()
+            if pid == 0:
+                os.close(lifeline)  # only the parent keeps this open, so workers see EOF when it exits
+                _wait(listener, carry_out, end_of_all, taker)
+            waiting.add(pid)
+            pidfd = os.pidfd_open(pid)
+            processes[pidfd] = pid
+            poller.register(pidfd, select.POLLIN)
+        for descriptor, _ in poller.poll():
+            if descriptor == end:
+                return
+            if descriptor == taken:
+                waiting.difference_update(pid for (pid,) in _PID.iter_unpack(os.read(taken, 64 * _PID.size)))
+            else:
+                poller.unregister(descriptor)
+                os.close(descriptor)
+                pid = processes.pop(descriptor)
+                os.waitpid(pid, 0)
+                waiting.discard(pid)
+
+
+def _wait(listener: socket.socket, carry_out: CallHandler, end: int, taker: int) -> NoReturn:
+    """Wait for a call in a forked worker, and exit afterwards."""
+    try:
+        os.setsid()
+        release_streams()
+        for number in (signal.SIGHUP, signal.SIGTERM):
+            signal.signal(number, signal.SIG_DFL)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        own = _PID.pack(os.getpid())
+        poller = select.epoll()
+        poller.register(end, select.EPOLLIN)
+        poller.register(listener.fileno(), select.EPOLLIN | select.EPOLLEXCLUSIVE)  # one caller wakes one process
+        while end not in dict(poller.poll()):
+            try:
+                connection, _ = listener.accept()
+            except BlockingIOError:
+                continue  # another worker accepted the connection
+            carry_out(connection, lambda: os.write(taker, own))
+            connection.close()
+    except (KeyboardInterrupt, OSError):
+        pass  # the launcher has exited or is exiting
+    finally:
+        os._exit(0)  # never run the parent's cleanup code

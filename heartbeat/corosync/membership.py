@@ -1,0 +1,259 @@
+"""The pure core that derives agreed views from a Corosync process group, for one incarnation of a node.
+
+After each change, every member proposes a view number together with the ring and nodes that it sees. Identical
+proposals from all those nodes form a view. docs/design/corosync.md gives the rules and the safety argument.
+"""
+
+from collections.abc import Collection
+
+import msgspec
+
+from heartbeat.corosync.events import Departure
+from heartbeat.corosync.messages import Companion, Process, Proposal, RingId, Standing
+from heartbeat.corosync.timeouts import KEEPALIVES_IN_TOKEN
+from heartbeat.messages import Member, View
+from ipc.time_units import Milliseconds
+
+SILENT_TURNS = 2 * KEEPALIVES_IN_TOKEN
+"""A peer is unresponsive once this many of this node's status messages were delivered without one from the peer.
+
+That is twice the pause after which the peer rejoins by itself. The count does not advance while the ring stalls.
+"""
+
+
+class Agreed(msgspec.Struct, frozen=True):
+    """A view that all its members have proposed."""
+
+    view: View
+    ring: RingId
+    nodes: tuple[int, ...]
+    writes: bool
+    """Whether any member's previous view allowed configuration changes."""
+
+
+class Succession(msgspec.Struct, frozen=True):
+    """The members of the previous view that left cleanly or were lost."""
+
+    left: tuple[str, ...]
+    lost: tuple[str, ...]
+    detected_at: Milliseconds
+
+
+class GroupViews:
+    """Tracks the process group's members, their latest status messages, this node's proposal and the installed view."""
+
+    def __init__(self, me: Member, node: int, voted: int) -> None:
+        """Only view numbers greater than `voted` may be proposed."""
+        self._me = me
+        self._node = node
+        self._voted = voted
+        self.ring: RingId | None = None
+        self.ring_nodes: tuple[int, ...] = ()
+        self.nodes: tuple[int, ...] = ()
+        """The nodes that belong in the view: those in both the ring and the group. The group can have stale entries."""
+        self._turns: dict[Process, int] = {}
+        """For each group member, the number of rounds since it last participated."""
+        self._ignored: set[Process] = set()
+        """The group members that were declared unresponsive or have announced that they are leaving."""
+        self._said: dict[Process, Standing] = {}
+        self._goodbyes: set[Member] = set()
+        self._gone_at: dict[Member, Milliseconds] = {}
+        self.proposal: Proposal | None = None
+        self._is_void = False
+        """Whether the view of the current proposal must be replaced."""
+        self.view: View | None = None
+        self._since: dict[Member, int] = {}
+
+    # the group
+
+    def _count_nodes(self) -> None:
+        present = {process.node for process in self._turns if process not in self._ignored}
+        self.nodes = tuple(node for node in self.ring_nodes if node in present)
+
+    @property
+    def peers(self) -> dict[int, Standing]:
+        """The latest status message from the newest incarnation of each other node."""
+        by_age = sorted(self._said.items(), key=lambda said: said[1].sender.generation)
+        return {process.node: standing for process, standing in by_age if process.node != self._node}
+
+    @property
+    def ignored(self) -> tuple[Process, ...]:
+        """The group members whose messages are ignored."""
+        return tuple(sorted(self._ignored))
+
+    def incarnation_of(self, process: Process) -> Member | None:
+        """Return a process's incarnation, or None if it has sent no status message or is ignored."""
+        standing = self._said.get(process)
+        return None if standing is None else standing.sender
+
+    def ring_changed(self, ring: RingId, nodes: tuple[int, ...], now: Milliseconds) -> None:
+        """Record a new Corosync ring."""
+        self.ring, self.ring_nodes = ring, tuple(sorted(nodes))
+        self._count_nodes()
+        for process, standing in self._said.items():
+            if process.node not in nodes:
+                self._gone(standing.sender, now)
+
+    def group_changed(self, members: tuple[Process, ...], left: tuple[Departure, ...], now: Milliseconds) -> bool:
+        """Record a group change and return whether any process joined.
+
+        A process in both lists has left and rejoined.
+        """
+        for process in sorted({each.process for each in left} | (self._turns.keys() - set(members))):
+            self.ignore(process, now)
+            self._ignored.discard(process)
+            self._turns.pop(process, None)
+        come = [process for process in members if process not in self._turns]
+        self._turns.update(dict.fromkeys(come, 0))
+        self._count_nodes()
+        return bool(come)
+
+    def listens_to(self, process: Process) -> bool:
+        """Return whether the process is a group member whose messages are accepted."""
+        return process in self._turns and process not in self._ignored
+
+    def ignore(self, process: Process, now: Milliseconds) -> None:
+        """Ignore a process until it has left the group."""
+        if process in self._turns:
+            self._ignored.add(process)
+            self._count_nodes()
+        if (standing := self._said.pop(process, None)) is not None:
+            self._gone(standing.sender, now)
+            if standing.sender in self._since and process.node in self.nodes:
+                self.renew()  # a stale group entry keeps its node in `nodes`
+
+    def ignores(self, process: Process) -> bool:
+        """Return whether the process is a group member whose messages are ignored."""
+        return process in self._ignored
+
+    def record_leave(self, process: Process, life: Member, now: Milliseconds) -> None:
+        """Record that a member is leaving cleanly and runs no resources."""
+        if life in self._since:
+            self._goodbyes.add(life)
+        self.ignore(process, now)
+
+    def record_status(self, process: Process, standing: Standing) -> None:
+        """Record a status message, which may be this node's own."""
+        self._said[process] = standing
+        self.record_activity(process)
+
+    def record_activity(self, process: Process, *, is_busy: bool = False) -> None:
+        """Reset a process's silence counter after it sent a message.
+
+        A process that owes a proposal is not credited, unless it is still sending a fragmented message (`is_busy`).
+        """
+        standing = self._said.get(process)
+        theirs = standing.proposal.number if standing is not None and standing.proposal is not None else 0
+        if is_busy or self.proposal is None or theirs >= self.proposal.number:
+            self._turns[process] = 0
+
+    def complete_round(self) -> tuple[Process, ...]:
+        """Count one completed status round and return the processes that are now unresponsive."""
+        for process in self._turns:
+            self._turns[process] += 1
+        return tuple(
+            process
+            for process, turns in sorted(self._turns.items())
+            if turns > SILENT_TURNS and process.node != self._node and process not in self._ignored
+        )
+
+    def _gone(self, life: Member, now: Milliseconds) -> None:
+        if life in self._since:
+            self._gone_at.setdefault(life, now)
+
+    # proposals
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether the installed view is the last one that this node has proposed."""
+        return self.view is not None and self.proposal is not None and self.proposal.number == self.view.number
+
+    @property
+    def proposed(self) -> int:
+        """The view number of this node's current proposal, or 0.
+
+        No other view can be installed without a new proposal.
+        """
+        return 0 if self.proposal is None else self.proposal.number
+
+    def names_only(self, lives: Collection[Member], nodes: tuple[int, ...]) -> bool:
+        """Return whether the current incarnation of every node in `nodes` is one of `lives`."""
+        there = {node: standing.sender for node, standing in self.peers.items()} | {self._node: self._me}
+        return all(there.get(node) in lives for node in nodes)
+
+    def renew(self) -> None:
+        """Require a new view, even with the same members, because the current one can no longer meet its guarantees."""
+        self._is_void = True
+
+    def number_due(self) -> int | None:
+        """Return the view number to propose now, or None.
+
+        This is a peer's higher number if there is one, or the next number after a membership change.
+        """
+        nodes = self.nodes
+        if self.ring is None or self._node not in nodes:
+            return None
+        mine = self.proposal
+        last = self._voted if mine is None else mine.number
+        highest = max((each.proposal.number for each in self._said.values() if each.proposal is not None), default=0)
+        if highest > last:
+            return highest
+        return last + 1 if mine is None or self._is_void or (mine.ring, mine.nodes) != (self.ring, nodes) else None
+
+    def propose(self, number: int, *, writes: bool) -> None:
+        """Propose a view number that is already stored on disk. No view with a lower number is installed afterwards."""
+        assert self.ring is not None
+        companions = tuple(Companion(member, since) for member, since in self._since.items())
+        origin = 0 if self.view is None else self.view.number
+        self.proposal = Proposal(number, self.ring, self.nodes, origin, companions, writes)
+        self._is_void = False
+
+    def agreed(self) -> Agreed | None:
+        """Return the view that all its members have proposed and that is not yet installed, or None."""
+        mine = self.proposal
+        if mine is None or self.is_settled or self.number_due() is not None:
+            return None
+        said = self._proposed(mine)
+        if len(said) < len(mine.nodes) or len({life.name for life in said}) < len(said):
+            return None
+        members = tuple(sorted(said))
+        writes = any(proposal.writes for proposal in said.values())
+        return Agreed(View(mine.number, members[0].name, members), mine.ring, mine.nodes, writes)
+
+    def _proposed(self, mine: Proposal) -> dict[Member, Proposal]:
+        return {
+            standing.sender: theirs
+            for process, standing in self._said.items()
+            if (theirs := standing.proposal) is not None
+            and (theirs.number, theirs.ring, theirs.nodes) == (mine.number, mine.ring, mine.nodes)
+            and process.node in mine.nodes
+        }
+
+    def install(self, view: View, now: Milliseconds) -> Succession:
+        """Install an agreed view and return the departures.
+
+        A member that was meanwhile in a view without this node is reported as lost, and joins again.
+        """
+        assert self.proposal is not None
+        said = self._proposed(self.proposal)
+        stayed = {life: since for life, since in self._since.items() if life in said and self._stayed(said[life])}
+        gone = [life for life in self._since if life not in stayed]
+        lost = [life for life in gone if life not in self._goodbyes]
+        succession = Succession(
+            left=tuple(life.name for life in gone if life in self._goodbyes),
+            lost=tuple(life.name for life in lost),
+            detected_at=min((self._gone_at.get(life, now) for life in lost), default=Milliseconds(0)),
+        )
+        self.view = view
+        self._since = {life: stayed.get(life, view.number) for life in view.members}
+        self._goodbyes.clear()
+        self._gone_at.clear()
+        return succession
+
+    def _stayed(self, theirs: Proposal) -> bool:
+        """Return whether every view that the peer installed after this node's current view included this node."""
+        assert self.view is not None
+        number = self.view.number
+        return theirs.origin <= number or any(
+            each.member == self._me and each.since <= number for each in theirs.companions
+        )

@@ -1,0 +1,35 @@
+"""Lets a node feed its watchdog in a quorate partition that is not a majority of the nodes (pure core).
+
+docs/design/fencing.md, "Watchdogs on Corosync", explains why no other partition counts on the node's reset meanwhile.
+"""
+
+from heartbeat.corosync.timeouts import Timeouts
+from heartbeat.messages import Quorum
+from ipc.time_units import Milliseconds
+
+
+class MinorityLease:
+    """A lease that starts in a majority view and lasts while the node keeps quorum without interruption."""
+
+    def __init__(self) -> None:
+        self._renewed_at: Milliseconds | None = None
+        self._applies = False
+
+    def renew(self, quorum: Quorum, answered: Milliseconds, timeouts: Timeouts, now: Milliseconds) -> None:
+        """Record that all members of the current view have acknowledged a status message sent at time `answered`."""
+        is_half = quorum.undisputed and 2 * quorum.votes == quorum.expected
+        self._applies = is_half or quorum.by_device
+        if quorum.basis == "majority":
+            self._renewed_at = answered
+        elif self._renewed_at is not None and self._applies:
+            # After a longer gap, the device may have voted for another partition in between.
+            is_late = quorum.by_device and now - self._renewed_at > timeouts.watchdog_ms
+            self._renewed_at = None if is_late else max(self._renewed_at, answered)
+
+    def revoke(self) -> None:
+        """End the lease until the node is in a majority again."""
+        self._renewed_at = None
+
+    def holds(self, timeouts: Timeouts, now: Milliseconds) -> bool:
+        """Return whether the watchdog may be fed."""
+        return self._applies and self._renewed_at is not None and now - self._renewed_at <= timeouts.token_ms

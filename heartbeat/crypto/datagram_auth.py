@@ -1,0 +1,190 @@
+"""Authenticated datagrams with replay protection.
+
+The layout is `PK`, version 1, key number, name length, sender name, generation (8 bytes), salt (16 bytes), sequence
+number (8 bytes) and the protected payload. Each incarnation has a random salt. A node that loses its disk may repeat a
+generation, but it never reuses an AES-GCM key and nonce.
+"""
+
+import struct
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from heartbeat.config.authkeys import AuthKeys, Key
+from heartbeat.crypto.message_auth import BadSeal, Seal, derive_seal
+from heartbeat.messages import Member
+
+DATAGRAM_BYTES_MAX = 60_000
+SALT_BYTES = 16
+WINDOW = 1024
+"""The size of the replay window. Datagrams can arrive out of order because links have different delays."""
+
+SENDERS_MAX = 512
+"""The maximum number of senders tracked. Only authenticated nodes can add an entry."""
+
+_LAST_SEQUENCES = 1 << 48
+"""The first sequence number reserved for crash announcements. A million datagrams per second reach it in 9 years."""
+
+_MAGIC = b"PK\x01"
+_PREFIX = struct.Struct(">3sBB")
+_LIFE = struct.Struct(">Q16sQ")
+
+
+class DatagramRefused(ValueError):
+    """A datagram was rejected because it is malformed, unauthenticated or replayed."""
+
+
+class DatagramSealer:
+    """Creates the authenticated datagrams of one incarnation of this node."""
+
+    def __init__(self, keys: AuthKeys, me: Member, salt: bytes) -> None:
+        """`salt` is SALT_BYTES of random data, unique to this incarnation."""
+        assert len(salt) == SALT_BYTES
+        self._me = me
+        self._salt = salt
+        self._sequence = 0
+        self._last_sequence = _LAST_SEQUENCES
+        self.use(keys.active)
+
+    def use(self, key: Key) -> None:
+        """Switch to another key. Sequence numbers continue, because an earlier key may be used again."""
+        name = self._me.name.encode()
+        self._prefix = _PREFIX.pack(_MAGIC, key.number, len(name)) + name
+        self._seal = derive_seal(key, _context(self._me, self._salt))
+
+    def seal(self, payload: bytes) -> bytes:
+        """Return an authenticated datagram with the payload and the next sequence number."""
+        self._sequence += 1
+        assert self._sequence < _LAST_SEQUENCES, "no sequence is used twice under one key"
+        return self._seal_as(self._sequence, payload)
+
+    def seal_last(self, payloads: Iterable[bytes]) -> tuple[bytes, ...]:
+        """Return datagrams to send, in order, after this daemon has crashed. They supersede those of earlier calls.
+
+        Their sequence numbers are above any that the daemon uses, so the sender needs no key and never repeats a nonce.
+        """
+        sealed = tuple(
+            self._seal_as(sequence, payload) for sequence, payload in enumerate(payloads, self._last_sequence)
+        )
+        self._last_sequence += len(sealed)
+        return sealed
+
+    def _seal_as(self, sequence: int, payload: bytes) -> bytes:
+        header = self._prefix + _LIFE.pack(self._me.generation, self._salt, sequence)
+        return header + self._seal.seal(sequence, header, payload)
+
+
+@dataclass(frozen=True, slots=True)
+class OpenedDatagram:
+    """An authenticated datagram that has not been received on its link before."""
+
+    sender: Member
+    payload: bytes
+    repeated: bool
+    """Whether another link delivered the datagram first. The copy then only shows that this link works."""
+
+
+class DatagramOpener:
+    """Verifies datagrams from other nodes. A rejected datagram does not change its state."""
+
+    def __init__(self, keys: AuthKeys) -> None:
+        self._keys = keys
+        self._senders: dict[str, _Sender] = {}
+
+    def set_keys(self, keys: AuthKeys) -> None:
+        """Switch to new keys, keeping the replay windows."""
+        for sender in self._senders.values():
+            if self._keys.keys.get(sender.number) != keys.keys.get(sender.number):
+                sender.number = 0  # an invalid key number, so the next datagram derives the key again
+        self._keys = keys
+
+    def open(self, data: bytes, link: str) -> OpenedDatagram:
+        """Verify and decode a datagram received on `link`. Raises DatagramRefused."""
+        number, member, salt, sequence, header = _parse(data)
+        key = self._keys.keys.get(number)
+        if key is None:
+            raise DatagramRefused(f"signed with key {number}, which is not in authkeys")
+        known = self._senders.get(member.name)
+        if known is not None and member.generation < known.member.generation:
+            raise DatagramRefused(f"sent before {member.name} last restarted")
+        same = known if known is not None and known.matches(member, salt, number) else None
+        seal = same.seal if same is not None else derive_seal(key, _context(member, salt))
+        try:
+            payload = seal.open(sequence, header, data[len(header) :])
+        except BadSeal as error:
+            raise DatagramRefused(str(error)) from None
+        if same is None:
+            same = self._admit(known, member, salt, number, seal)
+        if not same.window(link).accept(sequence):
+            raise DatagramRefused(f"duplicate or outdated packet from {member.name}")
+        return OpenedDatagram(member, payload, repeated=not same.overall.accept(sequence))
+
+    def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
+        """Register a sender after the first authenticated datagram of an incarnation, or the first with a new key."""
+        if known is not None and member == known.member and salt != known.salt:
+            raise DatagramRefused(f"two different senders use the name {member.name} and the same generation")
+        if known is not None and member == known.member:
+            known.number, known.seal = number, seal  # the sender switched keys; its sequence numbers continue
+            return known
+        if known is None and len(self._senders) >= SENDERS_MAX:
+            raise DatagramRefused("too many senders")
+        sender = _Sender(member, salt, number, seal)
+        self._senders[member.name] = sender
+        return sender
+
+
+class _Sender:
+    """The key and replay windows of a node's newest incarnation."""
+
+    def __init__(self, member: Member, salt: bytes, number: int, seal: Seal) -> None:
+        self.member = member
+        self.salt = salt
+        self.number = number
+        self.seal = seal
+        self.overall = ReplayWindow()
+        self._links: dict[str, ReplayWindow] = {}
+
+    def matches(self, member: Member, salt: bytes, number: int) -> bool:
+        return member == self.member and salt == self.salt and number == self.number
+
+    def window(self, link: str) -> "ReplayWindow":
+        if link not in self._links:
+            self._links[link] = ReplayWindow()
+        return self._links[link]
+
+
+class ReplayWindow:
+    """Accepts each sequence number once, and rejects numbers that are WINDOW or more behind the newest."""
+
+    def __init__(self) -> None:
+        self._newest = 0
+        self._seen = 0
+        """A bit mask in which bit i is set if `newest - i` was accepted."""
+
+    def accept(self, sequence: int) -> bool:
+        """Return whether the sequence number is new, and mark it as seen."""
+        ahead = sequence - self._newest
+        if ahead > 0:
+            self._seen = 1 if ahead >= WINDOW else ((self._seen << ahead) | 1) & ((1 << WINDOW) - 1)
+            self._newest = sequence
+            return True
+        if -ahead >= WINDOW or sequence <= 0 or self._seen >> -ahead & 1:
+            return False
+        self._seen |= 1 << -ahead
+        return True
+
+
+def _context(member: Member, salt: bytes) -> bytes:
+    return b"datagram " + member.name.encode() + b" " + str(member.generation).encode() + b" " + salt
+
+
+def _parse(data: bytes) -> tuple[int, Member, bytes, int, bytes]:
+    try:
+        magic, number, length = _PREFIX.unpack_from(data)
+        name = data[_PREFIX.size : _PREFIX.size + length].decode("utf-8")
+        generation, salt, sequence = _LIFE.unpack_from(data, _PREFIX.size + length)
+    except (struct.error, UnicodeDecodeError):
+        raise DatagramRefused("not a Pacekeeper datagram") from None
+    if magic != _MAGIC or not name or len(data) > DATAGRAM_BYTES_MAX:
+        raise DatagramRefused("not a Pacekeeper datagram")
+    header = data[: _PREFIX.size + length + _LIFE.size]
+    return number, Member(name, generation), salt, sequence, header

@@ -1,0 +1,574 @@
+"""The I/O shell that both cluster stacks share: streams, timers, child processes and files.
+
+The shell makes no decisions. It queues events for the core, handles a limited number per loop iteration, and performs
+the effects. A pause of the process is reported before any queued event.
+"""
+
+import asyncio
+import gc
+import os
+import signal
+import time
+import traceback
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import Any, ClassVar, Generic, TypeVar
+
+import msgspec
+
+from heartbeat.addresses import with_port
+from heartbeat.config.authkeys import AuthKeys
+from heartbeat.config.cluster_stack import CHANGING
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.config.reload_diff import describe_reload
+from heartbeat.crypto.key_wrapping import WrappingKeyPair
+from heartbeat.daemon.control_socket import ControlSocket
+from heartbeat.daemon.crash_announcer_process import CrashAnnouncerProcess
+from heartbeat.daemon.health_snapshot import node_snapshot
+from heartbeat.daemon.key_ring import KeyRing
+from heartbeat.daemon.log import Log
+from heartbeat.daemon.reload import PreparedReload
+from heartbeat.daemon.reload_guard import OVERRIDE, ask_member_keys, counts_votes_by_ha_cf, key_risks, vote_risks
+from heartbeat.daemon.state_file import write_state
+from heartbeat.daemon.watchdog_feeder import WatchdogFeeder
+from heartbeat.events import (
+    Booted,
+    LayerEffect,
+    LayerEvent,
+    Paused,
+    Persist,
+    Persisted,
+    PersistFailed,
+    PromiseReset,
+    RebootNode,
+)
+from heartbeat.file_changes import FilesTaken, Keys, LinkNow, NodeNow, RemoveNode, Stall, TakeFiles
+from heartbeat.messages import Engine, LinkStatus, LongPause, Member, Status
+from heartbeat.messaging_layer import MessagingLayer
+from heartbeat.network.rejected_packets import Refusals
+from heartbeat.network.tcp_streams import StreamHub, StreamLink
+from heartbeat.realtime import PRIORITY_DEFAULT, become_realtime, boot_clock
+from heartbeat.session.messages import CloseLink, SendSegment
+from heartbeat.supervision.child_processes import Children, CommandOf
+from heartbeat.supervision.events import (
+    SUPERVISOR_TIMERS,
+    ChildAttached,
+    EndHeartbeat,
+    KillProcess,
+    StartProcess,
+    StopNodeAsked,
+    TellExecutor,
+    ToController,
+)
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Level, Note
+from ipc.log.rotation import reopen_output
+from ipc.system.reboot import reboot_machine
+from ipc.time_units import Milliseconds
+from ipc.timers import CancelTimer, SetTimer, TimerFired
+from ipc.transport import unix_sockets
+
+OwnEvent = TypeVar("OwnEvent")
+OwnEffect = TypeVar("OwnEffect")
+
+EVENTS_PER_TURN = 64
+CRASH_PLAN_REFRESH_MS = 500
+"""The interval between updates of the crash announcer's plan. A short deadtime reduces it."""
+
+INTERNAL_ERROR = 70
+"""The exit code for an internal error (EX_SOFTWARE in sysexits.h)."""
+
+FAREWELL = "crmsh.tools.farewell"
+"""The program that stops a removed node and prevents it from rejoining."""
+
+STALLS_MAX = 16
+PAUSE_WARNING_INTERVAL_MS = 600_000
+"""Within this time after a pause warning, only a longer pause is reported."""
+
+
+@dataclass(frozen=True, slots=True)
+class LocalNode:
+    """The local node's name, directories and bind address."""
+
+    name: str
+    directories: NodeDirectories
+    bind: str | None
+    """This node's address on unicast links, if several nodes share a machine."""
+    is_machine: bool
+    """Whether the node has the machine's host name. Only then may it reboot the machine."""
+
+
+class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
+    """The base class of the heartbeat daemon. Subclasses implement communication for one cluster stack."""
+
+    PAUSE_ADVICE: ClassVar[str]
+    """The advice that is appended to a warning about a long pause."""
+
+    def __init__(
+        self,
+        place: LocalNode,
+        config: HaConfig,
+        keys: AuthKeys,
+        layer: MessagingLayer[OwnEffect],
+        log: Log,
+        command_of: CommandOf,
+        speaker: str,
+    ) -> None:
+        """`command_of` maps a child's name to its command line. `speaker` is the crash announcer's program file."""
+        self._place = place
+        self._config = config
+        self._layer = layer
+        self._log = log
+        self._queue: deque[LayerEvent | OwnEvent] = deque()
+        self._turn_planned = False
+        self._alive_at = boot_clock()
+        self._pause_told = (Milliseconds(0), 0)
+        """The time and duration of the last reported long pause."""
+        self._stalls: tuple[Stall, ...] = ()
+        self._timers: dict[str, asyncio.TimerHandle] = {}
+        self._me: Member | None = None
+        self._refusals = Refusals()
+        self._had_quorum = False
+        self._gives_way = False
+        """Whether the node is stopping because its peers use the other cluster stack."""
+        self._priority = config.rtprio or PRIORITY_DEFAULT if config.realtime else None
+        self._disk = ThreadPoolExecutor(1, thread_name_prefix="disk")
+        self._children = Children(place.directories, command_of, log.children, self.queue_event, log.note)
+        self._crash_announcer = CrashAnnouncerProcess(place.directories, self._priority, log, speaker)
+        self._crash_plan_due_at = 0
+        self._control = ControlSocket(self)
+        self._streams = StreamHub(
+            keys, config.streamport, config.deadtime, self.queue_event, self._count_refusal, os.urandom, config.engine
+        )
+        self._keys = KeyRing(keys, self._streams, self._crash_announcer)
+        self._lock = WrappingKeyPair()
+        self._taking = asyncio.Lock()
+        self._reloads: set[asyncio.Task[FilesTaken]] = set()
+        self._ended: asyncio.Future[EndHeartbeat] | None = None
+        self._listening: asyncio.Task[None] | None = None
+        self._watchdog = WatchdogFeeder(place.directories.run, self._layer, log.note, self._reboot)
+
+    # methods that each cluster stack implements
+
+    @abstractmethod
+    async def _open(self) -> None:
+        """Open the sockets for communication with the other nodes. Raises OSError."""
+
+    @abstractmethod
+    def _start_background_work(self) -> None:
+        """Start background activity once the core's first event is queued."""
+
+    @abstractmethod
+    def _close(self) -> None:
+        """Close the cluster stack's sockets and stop its background activity."""
+
+    @property
+    @abstractmethod
+    def _pause_ms(self) -> int:
+        """The longest pause of the process that does not start a new incarnation."""
+
+    @property
+    def _lost_after_ms(self) -> int:
+        """The silence after which a node is declared lost, as shown to users."""
+        return self._pause_ms
+
+    @abstractmethod
+    def _decide(self, event: LayerEvent | OwnEvent, now: Milliseconds) -> Sequence[LayerEffect | OwnEffect]:
+        """Pass an event to the core and return its effects."""
+
+    @abstractmethod
+    def _perform_own(self, effect: OwnEffect) -> None:
+        """Perform an effect that is specific to this cluster stack."""
+
+    @abstractmethod
+    def _after_events(self) -> None:
+        """Do any stack-specific work after a batch of events."""
+
+    @abstractmethod
+    def _check_links(self, now: Milliseconds) -> None:
+        """Check the links and streams. Called several times per deadtime."""
+
+    def _before_timer(self, name: str) -> None:
+        """Queue any events that must be handled before the named timer fires."""
+
+    @abstractmethod
+    def _update_crash_announcer(self, now: Milliseconds) -> None:
+        """Send the current plan to the crash announcer."""
+
+    @abstractmethod
+    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
+        """Read and validate the configuration files. Called in a worker thread."""
+
+    @abstractmethod
+    def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
+        """Switch to a prepared configuration."""
+
+    @abstractmethod
+    async def _snapshot(self) -> NodeNow:
+        """Return the snapshot of this node that is included in the reply to a trial reload."""
+
+    @abstractmethod
+    def _links_status(self, now: Milliseconds) -> list[LinkStatus]:
+        """Return the status of each link, including the peers that are reachable on it."""
+
+    @abstractmethod
+    def _own_status(self, status: Status) -> Status:
+        """Return the status with the stack-specific fields filled in."""
+
+    # the process
+
+    async def run(self, ready: Callable[[], None]) -> int:
+        """Run the daemon and return its exit code. `ready` is called once all sockets are open.
+
+        Raises OSError if startup fails.
+        """
+        loop = asyncio.get_running_loop()
+        loop.set_exception_handler(self._on_uncaught_exception)
+        self._ended = loop.create_future()
+        await self._watchdog.await_promised_reset()
+        await self._open()
+        server = await unix_sockets.serve(self._place.directories.heartbeat_socket, self._control.serve)
+        for number in (signal.SIGTERM, signal.SIGINT):
+            loop.add_signal_handler(number, self.queue_event, StopNodeAsked(f"signal {number.name}"))
+        loop.add_signal_handler(signal.SIGHUP, self._on_sighup)
+        if self._config.realtime:
+            for note in become_realtime(self._config.rtprio):
+                self.note(note)
+        gc.collect()
+        gc.freeze()  # later collections skip the objects created at startup
+        self._watchdog.arm(self._config, is_machine=self._place.is_machine)
+        self._alive_at = boot_clock()
+        self.queue_event(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms))
+        self._tick()
+        self._start_background_work()
+        ready()
+        try:
+            end = await self._ended
+            return await self._end(end)
+        finally:
+            server.close()
+            await self._control.close(self._layer.left_running)
+            self.close()
+
+    async def _end(self, end: EndHeartbeat) -> int:
+        """Finish the shutdown and return the exit code.
+
+        After a clean leave, terminate the child processes. Otherwise leave them running, so that they detect the
+        daemon's exit and stop the resources.
+        """
+        if end.code == 0:
+            await self._children.end_all()
+            self._crash_announcer.dismiss()
+            self._watchdog.node_left()
+        return end.code
+
+    def _reopen_logs(self) -> None:
+        """Reopen the log files of all processes after log rotation."""
+        self._log.reopen()
+        reopen_output()
+        self._children.reopen_logs()
+        self._crash_announcer.reopen_log()
+
+    def _on_sighup(self) -> None:
+        task = asyncio.get_running_loop().create_task(self.reload(TakeFiles()))
+        self._reloads.add(task)
+        task.add_done_callback(self._reloads.discard)
+
+    async def reload(self, take: TakeFiles) -> FilesTaken:
+        """Reload ha.cf and authkeys on this node only, unless that would disconnect it or lose quorum."""
+        if take.force or take.trial or take.change is not None:
+            return await self.apply_files(take)
+        # The query includes a trial on this node, so it must not run under the lock that `apply_files` holds.
+        reported = await asyncio.to_thread(ask_member_keys, self._place.directories, self._keys.keys)
+        by_ha_cf = await asyncio.to_thread(counts_votes_by_ha_cf, self._place.directories)
+        return await self.apply_files(take, lambda ready: self._reload_risks(ready, reported, by_ha_cf=by_ha_cf))
+
+    def _reload_risks(self, ready: PreparedReload, reported: Mapping[str, Keys], *, by_ha_cf: bool) -> list[str]:
+        members = () if self._layer.view is None else self._layer.view.names
+        old, new = self._lock.show(self._keys.keys), self._lock.show(ready.keys)
+        risks = key_risks(self._place.name, members, old, new, reported)
+        if self._layer.quorum.quorate and by_ha_cf:
+            risks += vote_risks(members, self._config.nodes, ready.config.nodes)
+        return risks
+
+    async def apply_files(
+        self, take: TakeFiles, risks_of: Callable[[PreparedReload], list[str]] = lambda _: []
+    ) -> FilesTaken:
+        """Apply ha.cf and authkeys, after the requested change if there is one, unless `risks_of` finds a risk.
+
+        A request without a change also reopens the log files. Log rotation relies on a trial doing so.
+        """
+        if take.change is None:
+            self._reopen_logs()
+        async with self._taking:
+            ready = await asyncio.to_thread(self._read_files, take)
+            if isinstance(ready, PreparedReload) and (risks := risks_of(ready)):
+                ready.discard()
+                ready = FilesTaken(take.number, ok=False, problems=(*risks, OVERRIDE))
+            answer = ready.answer if isinstance(ready, PreparedReload) else ready
+            if isinstance(ready, PreparedReload):
+                self._apply_config(ready, take)
+        if take.trial:
+            return msgspec.structs.replace(answer, now=await self._snapshot())
+        level: Level = "notice" if answer.ok else "error"
+        for text in describe_reload(answer):
+            self.note(Note(level, "config.taken" if answer.ok else "config.refused", text))
+        if answer.ok and take.change == RemoveNode(self._place.name, ends=True):
+            self.note(
+                Note("notice", "node.removed", "this node was removed from the cluster and is stopping permanently")
+            )
+            self._children.run_detached(FAREWELL)
+        return answer
+
+    def _node_now(self, links: Iterable[tuple[LinkNow, bool]]) -> NodeNow:
+        refused, deaths = self._refusals.recent(boot_clock()), tuple(self._children.deaths.values())
+        now = node_snapshot(self._config.nodes, links, self._place.directories.state, refused, deaths)
+        return msgspec.structs.replace(
+            now, watchdog=self._watchdog.now(), stalls=self._stalls, lost_after_ms=self._lost_after_ms
+        )
+
+    def _retime(self) -> None:
+        """Apply changed timeouts to the streams and the periodic tick."""
+        self._streams.user_timeout_ms = self._config.deadtime
+        self._cancel_timer("shell.tick")
+        self._tick()
+
+    def close(self) -> None:
+        """Release the daemon's sockets, timers, watchdog and worker thread."""
+        self._close()
+        for timer in self._timers.values():
+            timer.cancel()
+        self._timers.clear()
+        self._watchdog.close()
+        self._streams.close()
+        self._disk.shutdown(wait=True)
+        self._place.directories.heartbeat_socket.unlink(missing_ok=True)
+
+    # events
+
+    def queue_event(self, event: LayerEvent | OwnEvent) -> None:
+        """Queue an event for the core."""
+        self._queue.append(event)
+        if not self._turn_planned:
+            self._turn_planned = True
+            asyncio.get_running_loop().call_soon(self._process_events)
+
+    def _process_events(self) -> None:
+        self._turn_planned = False
+        self._notice_pause()
+        for _ in range(min(len(self._queue), EVENTS_PER_TURN)):
+            self._handle(self._queue.popleft())
+        self._update_crash_announcer_if_due()
+        self._after_events()
+        if self._queue and not self._turn_planned:
+            self._turn_planned = True
+            asyncio.get_running_loop().call_soon(self._process_events)
+
+    def _notice_pause(self) -> None:
+        """Detect a pause of this process and report it to the core ahead of all queued events.
+
+        After a long pause, the peers may have declared this node lost.
+        """
+        now = boot_clock()
+        gap = Milliseconds(now - self._alive_at)
+        self._alive_at = now
+        deadtime = self._lost_after_ms
+        if gap > deadtime // 2:
+            longer = (each for each in self._stalls if each.duration_ms > gap)
+            self._stalls = (*longer, Stall(int(time.time()), gap))[-STALLS_MAX:]
+        if gap > self._pause_ms:
+            self._handle(Paused(gap))
+        elif gap > deadtime // 2 and (
+            gap > self._pause_told[1] or now > self._pause_told[0] + PAUSE_WARNING_INTERVAL_MS
+        ):
+            self._pause_told = now, gap
+            text = (
+                f"{self._place.name} was paused for up to {gap} ms, and a node is declared lost after "
+                f"{deadtime} ms: {self.PAUSE_ADVICE}"
+            )
+            self.note(Note("warning", "node.long_pause", text, {"duration_ms": int(gap)}))
+            self._control.to_controller(LongPause(text))
+
+    def _tick(self) -> None:
+        """Run the periodic checks. They run four times per deadtime, so a longer gap proves that the process paused."""
+        self._notice_pause()
+        self._check_links(self._alive_at)
+        self._timers["shell.tick"] = asyncio.get_running_loop().call_later(self._lost_after_ms / 4000, self._tick)
+
+    def _update_crash_announcer_if_due(self) -> None:
+        """Update the crash announcer if an update is due. Doing so between events avoids an extra timer wake-up."""
+        now = self._alive_at
+        if now >= self._crash_plan_due_at:
+            self._crash_plan_due_at = now + min(CRASH_PLAN_REFRESH_MS, self._config.deadtime // 4)
+            self._update_crash_announcer(now)
+
+    def _listen(self, links: Sequence[StreamLink]) -> None:
+        """Update the TCP listeners after the links have changed."""
+
+        async def listen() -> None:
+            try:
+                await self._streams.listen(links)
+            except OSError as error:
+                self.note(
+                    Note(
+                        "warning",
+                        "stream.no_listener",
+                        f"Cannot listen for TCP connections on at least one link: {error}",
+                    )
+                )
+
+        self._listening = asyncio.get_running_loop().create_task(listen())
+
+    def _on_uncaught_exception(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Handle an uncaught exception: log an I/O error, and exit on a bug.
+
+        Peers and child processes can handle a crash, but continuing after a partly handled event would be unsafe.
+        """
+        error = context.get("exception")
+        text = f"{context.get('message')}: {error!r}"
+        if error is None or isinstance(error, OSError | asyncio.CancelledError):
+            self.note(Note("warning", "shell.trouble", text))
+            return
+        self.note(Note("critical", "shell.mistake", f"heartbeat is exiting because of an internal error: {text}"))
+        self._log.close()
+        traceback.print_exception(error)
+        os._exit(INTERNAL_ERROR)
+
+    def _handle(self, event: LayerEvent | OwnEvent) -> None:
+        if self._ended is None or self._ended.done():
+            return
+        if isinstance(event, ChildAttached):
+            self._children.attached(event)
+        effects = self._decide(event, boot_clock())
+        self._had_quorum = self._had_quorum or self._layer.quorum.quorate
+        if self._layer.me != self._me:
+            self._me = self._layer.me
+            self._keys.set_incarnation(self._me)
+        for effect in effects:
+            self._perform(effect)
+
+    def _met_other_engine(self, name: str, engine: Engine, source: tuple[str, int], *, gives_way: bool) -> None:
+        """Handle a peer that has this cluster's key but uses the other cluster stack.
+
+        Each side would consider the other lost and start its resources. This node therefore stops if `gives_way` is set
+        and it has never had quorum.
+        """
+        reason = f"{name} runs on engine {engine}, and {self._place.name} on engine {self._config.engine}"
+        self._count_refusal(with_port(*source), reason)
+        gives_way = gives_way and not self._had_quorum and not (self._place.directories.run / CHANGING).exists()
+        if gives_way and name in self._config.nodes and not self._gives_way:
+            self._gives_way = True
+            text = f"{reason}. Stopping this node; set the same engine in ha.cf on all nodes"
+            self.note(Note("critical", "engine.other", text, {"peer": name}))
+            self.queue_event(StopNodeAsked(reason))
+
+    def _count_refusal(self, source: str, reason: str) -> None:
+        note = self._refusals.count(source, reason, boot_clock())
+        if note is not None:
+            self.note(note)
+
+    # effects
+
+    def _perform(self, effect: LayerEffect | OwnEffect) -> None:
+        match effect:
+            case SendSegment(link=link, segment=segment):
+                self._streams.send(link, segment)
+            case CloseLink(link=link):
+                self._streams.close_link(link)
+            case ToController(message):
+                self._control.to_controller(message)
+            case TellExecutor(message):
+                self._control.to_executor(message)
+            case SetTimer(name, at):
+                self._set_timer(name, at)
+            case CancelTimer(name):
+                self._cancel_timer(name)
+            case Persist():
+                self._persist(effect)
+            case StartProcess(process):
+                self._children.start(process)
+            case KillProcess(pid=pid):
+                self._children.kill(pid)
+            case Note():
+                self.note(effect)
+            case EndHeartbeat():
+                if self._ended is not None and not self._ended.done():
+                    self._ended.set_result(effect)
+            case RebootNode(reason):
+                self._reboot(reason)
+            case PromiseReset(given):
+                self._watchdog.promise(given=given)
+            case _:
+                self._perform_own(effect)
+
+    def _set_timer(self, name: str, at: Milliseconds) -> None:
+        self._cancel_timer(name)
+        delay = max(0, at - boot_clock()) / 1000
+        self._timers[name] = asyncio.get_running_loop().call_later(delay, self._fire, name, at)
+
+    def _cancel_timer(self, name: str) -> None:
+        timer = self._timers.pop(name, None)
+        if timer is not None:
+            timer.cancel()
+
+    def _fire(self, name: str, at: Milliseconds) -> None:
+        if boot_clock() < at:
+            self._set_timer(name, at)  # the two clocks round differently
+            return
+        del self._timers[name]
+        self._before_timer(name)
+        if name.startswith(SUPERVISOR_TIMERS):
+            self._queue.extend(self._children.starvation())
+        self.queue_event(TimerFired(name))
+
+    def _persist(self, effect: Persist) -> None:
+        loop = asyncio.get_running_loop()
+
+        def write() -> None:
+            event: LayerEvent
+            try:
+                write_state(self._place.directories.state, effect.state)
+                event = Persisted(effect.token)
+            except OSError as error:
+                event = PersistFailed(effect.token, f"{self._place.directories.state}: {error.strerror}")
+            loop.call_soon_threadsafe(self.queue_event, event)
+
+        self._disk.submit(write)
+
+    def _reboot(self, reason: str) -> None:
+        """Reboot the machine. If that fails or several nodes share the machine, kill this node's processes instead."""
+        refused = "several nodes share this machine"
+        if self._place.is_machine:
+            self._log.close()
+            refused = reboot_machine()
+        self._children.kill_all()
+        if self._ended is not None and not self._ended.done():
+            self._ended.set_result(EndHeartbeat(1, f"{reason}; no reboot: {refused}"))
+
+    # methods for the control socket
+
+    def note(self, note: Note) -> None:
+        """Write to the log."""
+        self._log.note(note)
+
+    def status(self) -> Status:
+        """Return the daemon's current status."""
+        now = boot_clock()
+        status = self._layer.status(os.getpid(), tuple(self._links_status(now)), now)
+        is_encrypted = all(key.method == "aes256-gcm" for key in self._keys.keys.keys.values())
+        commands = "off" if not self._config.remote_commands else "on" if is_encrypted else "unencrypted"
+        status = msgspec.structs.replace(
+            status, refused=self._refusals.recent(now), commands=commands, engine=self._config.engine
+        )
+        status = self._own_status(status)
+        if self._config.watchdog is None:
+            return status
+        resets = ", and resets this node when it is cut off" if self._layer.resets_itself else ""
+        armed = (
+            "watchdog",
+            f"{self._config.watchdog} is {'armed' if self._watchdog.is_armed else 'not armed'}{resets}",
+        )
+        return msgspec.structs.replace(status, processes=(*status.processes, armed))

@@ -1,0 +1,177 @@
+"""Start and update the helper process that notifies the other nodes if this daemon crashes."""
+
+import os
+import signal
+import socket
+import subprocess
+from collections.abc import Callable, Iterable
+from itertools import repeat
+
+import msgspec
+
+from heartbeat.crash_announcement_plan import (
+    DISMISSAL,
+    DRAIN_ANNOUNCEMENTS,
+    FINAL_ANNOUNCEMENTS,
+    HOLDS_MS,
+    CrashAnnouncementPlan,
+)
+from heartbeat.crypto.datagram_auth import DatagramSealer
+from heartbeat.daemon.crash_plan_file import discard_plan
+from heartbeat.daemon.log import Log
+from heartbeat.lock_file import take_lock
+from heartbeat.messages import Member
+from heartbeat.network.link_sender import link_target
+from heartbeat.network.links import UdpLink
+from heartbeat.packets import LastWord
+from heartbeat.supervision.child_processes import LAST_WORDS_LOCK
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.log.rotation import OUTPUT_VARIABLE, sighup_blocked
+from ipc.module_command import module_command
+from ipc.time_units import Milliseconds
+
+AGAIN_MS = 10_000
+"""The minimum interval between attempts to start the crash announcer."""
+
+END_S_MAX = 1.0
+
+
+class CrashAnnouncerProcess:
+    """The daemon's handle to its crash announcer process.
+
+    The process always has the latest plan. It also holds the lock that prevents a new incarnation from starting until
+    it has finished.
+    """
+
+    def __init__(self, directories: NodeDirectories, priority: int | None, log: Log, program: str) -> None:
+        """`program` is the file to run, and `priority` is the real-time priority for sending announcements."""
+        self._program = program
+        self._directories = directories
+        self._priority = priority
+        self._log = log
+        self._words: tuple[tuple[bytes, ...], ...] = ()
+        self._told: CrashAnnouncementPlan | None = None
+        self._process: subprocess.Popen[bytes] | None = None
+        self._connection: socket.socket | None = None
+        self._not_before = Milliseconds(0)
+
+    def seal(self, sealer: DatagramSealer, me: Member, encode: Callable[[LastWord], bytes]) -> None:
+        """Prepare the authenticated crash announcements for the incarnation `me`."""
+        emptying, empty, failed = (
+            encode(LastWord(me, "emptying", HOLDS_MS)),
+            encode(LastWord(me, "empty", 0)),
+            encode(LastWord(me, "failed", 0)),
+        )
+        counts = DRAIN_ANNOUNCEMENTS, FINAL_ANNOUNCEMENTS, FINAL_ANNOUNCEMENTS
+        kinds = zip((emptying, empty, failed), counts, strict=True)
+        sealed = sealer.seal_last(word for kind, count in kinds for word in repeat(kind, count))
+        first, second = DRAIN_ANNOUNCEMENTS, DRAIN_ANNOUNCEMENTS + FINAL_ANNOUNCEMENTS
+        self._words = sealed[:first], sealed[first:second], sealed[second:]
+
+    def refresh(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
+        """Start the crash announcer if necessary and send it any change to the plan. Call this periodically.
+
+        `understood` means that all peers support crash announcements. Older versions would report them as corrupt
+        packets.
+        """
+        if not self._words:
+            return
+        if self._process is None or self._process.poll() is not None:
+            self._start(now)
+        emptying, empty, failed = self._words if understood else ((), (), ())
+        plan = CrashAnnouncementPlan(node, tuple(map(link_target, links)), emptying, empty, failed, self._priority)
+        if self._connection is None or plan == self._told:
+            return
+        try:
+            _send_plan(self._connection, plan)
+        except OSError:  # the process has exited or is behind; retry on the next call
+            return
+        if understood and (self._told is None or not self._told.emptying):
+            text = "The crash announcer is ready to notify the other nodes if the heartbeat daemon dies"
+            self._log.note(Note("info", "last_will.ready", text))
+        self._told = plan
+
+    def reopen_log(self) -> None:
+        """Signal the crash announcer to reopen its log file after log rotation."""
+        if self._process is not None:
+            self._process.send_signal(signal.SIGHUP)
+
+    def dismiss(self) -> None:
+        """Stop the crash announcer without any announcement, because the daemon is exiting cleanly."""
+        self._words = ()  # prevents a later call from restarting the process
+        self._end_process()
+        discard_plan(self._directories.run)
+
+    def _end_process(self) -> None:
+        connection, self._connection = self._connection, None
+        process, self._process = self._process, None
+        if connection is None or process is None:
+            return
+        with connection:
+            try:
+                connection.send(DISMISSAL)
+                process.wait(END_S_MAX)
+            except (OSError, subprocess.TimeoutExpired):
+                process.kill()
+                process.wait()
+
+    def _start(self, now: Milliseconds) -> None:
+        if now < self._not_before:
+            return
+        if self._process is not None:
+            text = f"The crash announcer process exited with status {self._process.returncode}; restarting it"
+            self._log.note(Note("warning", "last_will.ended", text))
+        self._not_before = Milliseconds(now + AGAIN_MS)
+        if self._connection is not None:
+            self._connection.close()
+        self._process = self._connection = self._told = None
+        try:
+            self._spawn()
+        except OSError as error:
+            text = f"Cannot start the helper process that notifies other nodes if this daemon crashes: {error}"
+            self._log.note(Note("warning", "last_will.refused", text))
+
+    def _spawn(self) -> None:
+        lock = take_lock(self._directories.run / LAST_WORDS_LOCK)
+        if lock is None:  # another process is testing the lock
+            self._not_before = Milliseconds(0)
+            return
+        # Run it by file name, so that a search of the process list for `-m heartbeat` finds only the daemon.
+        command, environment = module_command("heartbeat")
+        output = self._log.children_output()
+        mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        try:
+            with its, sighup_blocked():
+                self._process = subprocess.Popen(
+                    [*command[:-2], self._program, str(its.fileno())],
+                    stdin=subprocess.DEVNULL,
+                    stdout=output,
+                    stderr=output,
+                    cwd="/",
+                    env={
+                        **os.environ,
+                        OUTPUT_VARIABLE: str(self._log.children),
+                        **self._directories.environment(),
+                        **environment,
+                    },
+                    start_new_session=True,
+                    pass_fds=(its.fileno(), lock),
+                )
+        except OSError:
+            mine.close()
+            raise
+        finally:
+            os.close(output)
+            os.close(lock)
+        mine.setblocking(False)
+        self._connection = mine
+
+
+def _send_plan(connection: socket.socket, plan: CrashAnnouncementPlan) -> None:
+    """Send the plan as a memfd, which has no size limit and arrives atomically."""
+    descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
+    with open(descriptor, "wb") as file:
+        file.write(msgspec.msgpack.encode(plan))
+        file.flush()
+        socket.send_fds(connection, [b"testament"], [descriptor])

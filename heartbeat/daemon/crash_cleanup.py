@@ -1,0 +1,42 @@
+"""`heartbeat after-exit`, the unit's ExecStopPost: stops the resources of a node whose processes were all killed.
+
+After a clean stop or a failed start there is no saved plan, so resources left running in maintenance are not touched.
+"""
+
+import os
+import sys
+import time
+
+from heartbeat.corosync.last_words import GroupSender
+from heartbeat.daemon.crash_plan_file import load_plan
+from heartbeat.last_words import CrashAnnouncer
+from heartbeat.lock_file import is_locked, take_lock
+from heartbeat.supervision.child_processes import LAST_WORDS_LOCK, LOCK_POLL_S
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rotation import reopen_output
+
+
+def run(directories: NodeDirectories) -> int:
+    """Wait for a surviving crash announcer, or stop the resources in its place. Return the exit code."""
+    try:
+        while load_plan(directories.run) is not None and not is_locked(directories.run / "heartbeat.lock"):
+            if (lock := take_lock(directories.run / LAST_WORDS_LOCK)) is not None:
+                with open(lock, "rb"):
+                    return _take_over(directories)
+            time.sleep(LOCK_POLL_S)
+    except OSError as error:
+        sys.stderr.write(f"heartbeat: cannot check for resources left by a crash: {error}\n")
+        return exit_codes.ERROR
+    return exit_codes.OK
+
+
+def _take_over(directories: NodeDirectories) -> int:
+    saved = load_plan(directories.run)
+    if saved is None:
+        return exit_codes.OK
+    os.environb.clear()
+    os.environb.update(saved.environment)
+    reopen_output()
+    is_empty = CrashAnnouncer(saved.plan, directories, GroupSender().send if saved.on_corosync else None).announce()
+    return exit_codes.OK if is_empty else exit_codes.ERROR

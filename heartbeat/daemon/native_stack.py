@@ -1,0 +1,247 @@
+"""The I/O shell of the native cluster stack, which converts datagrams into events and sends the core's packets."""
+
+import os
+from typing import assert_never
+
+import msgspec
+
+from heartbeat import last_words
+from heartbeat.addresses import with_port
+from heartbeat.config.authkeys import AuthKeys
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.crypto.datagram_auth import DatagramRefused
+from heartbeat.daemon.base_daemon import BaseDaemon, LocalNode
+from heartbeat.daemon.health_snapshot import link_snapshots
+from heartbeat.daemon.latency_meter import TimeMeter
+from heartbeat.daemon.log import Log
+from heartbeat.daemon.reload import ActiveConfig, PreparedReload, prepare_reload
+from heartbeat.events import (
+    AddressAnswered,
+    ArbiterSaid,
+    AskArbiter,
+    DatagramReceived,
+    DurableState,
+    Effect,
+    Event,
+    Reconfigured,
+    SendDatagram,
+)
+from heartbeat.file_changes import FilesTaken, MeasureTimes, NodeNow, TakeFiles, TimesNow
+from heartbeat.messages import LinkStatus, Status
+from heartbeat.network.link_manager import LinkManager
+from heartbeat.network.links import UdpLink, open_links
+from heartbeat.network.mtu_probes import LinkProbes
+from heartbeat.network.packet_reader import PacketReader
+from heartbeat.network.ping_rounds import PingRounds
+from heartbeat.network.pings import EVERY_MS_MAX, Pings
+from heartbeat.node import HeartbeatNode
+from heartbeat.packets import UNDERSTANDS_IPV6, Echo, Heartbeat, LastWord, OtherEngine, SizeProbe, SizeReport
+from heartbeat.realtime import boot_clock
+from heartbeat.supervision.child_processes import CommandOf
+from heartbeat.tiebreak.arbiter_link import ArbiterLink
+from heartbeat.views.failure_detector import TIMER_PREFIX as DETECTOR_TIMERS
+from ipc.module_command import module_command
+from ipc.size_limits import limits_of
+from ipc.time_units import Milliseconds
+
+
+class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
+    """The daemon of the native cluster stack, which communicates over the links in ha.cf."""
+
+    PAUSE_ADVICE = "run 'crm cluster timing' to find a safe deadtime"
+
+    def __init__(
+        self,
+        place: LocalNode,
+        config: HaConfig,
+        keys: AuthKeys,
+        saved: DurableState,
+        log: Log,
+        command_of: CommandOf = module_command,
+    ) -> None:
+        """`command_of` maps the name of a child process to its command line."""
+        message_max = limits_of(os.environ).message
+        self._packets = PacketReader()
+        self._watch = LinkManager(config.deadtime, self._datagram, log.note, self._links_renewed)
+        pings = self._open_pings(config, log)
+        self._pings = PingRounds(pings)
+        self._arbiter = ArbiterLink(config.arbiter, keys, place.bind, log.note, self._count_refusal)
+        ties = msgspec.structs.replace(config.ties(), pings=pings.has_external_address)
+        self._node = HeartbeatNode(
+            place.name, config.nodes, config.timing(), config.settings(), saved, message_max, ties
+        )
+        super().__init__(place, config, keys, self._node, log, command_of, last_words.__file__)
+        self._probes = LinkProbes(place.name, self._watch, self._keys.seal, log.note, self._streams.close_too_large)
+        self._meter = TimeMeter(place.directories.state, self._echo_peers, self._send_echo, log.note)
+
+    async def _open(self) -> None:
+        links = open_links(self._config.links, self._place.bind)
+        self._watch.begin(links, self._config.nodes)
+        await self._streams.listen(links)
+
+    def _start_background_work(self) -> None:
+        self._pings.begin()
+        self._probes.begin()
+        self._arbiter.begin(lambda answer: self.queue_event(ArbiterSaid(answer)))
+        self._meter.begin()
+
+    def _close(self) -> None:
+        self._watch.close()
+        self._pings.close()
+        self._probes.close()
+        self._meter.close()
+        self._arbiter.close()
+
+    # ha.cf and authkeys
+
+    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
+        place, links = self._place, tuple(self._watch.links)
+        running = ActiveConfig(
+            place.name, place.bind, place.directories, self._config, self._keys.keys, links, self._watch.only_ipv4
+        )
+        return prepare_reload(take, running, self._lock, lambda config: self._open_pings(config, self._log))
+
+    def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
+        timing = None if ready.config.timing() == self._config.timing() else ready.config.timing()
+        self._notice_pause()  # using the old timeouts
+        self._config = ready.config
+        if timing is not None:
+            self._watch.silent_after = ready.config.deadtime
+            self._retime()
+        self._watch.begin(ready.links.perform(), ready.config.nodes)
+        self._links_renewed()
+        if ready.keys != self._keys.keys:
+            self._keys.set_keys(ready.keys)
+            self._arbiter.set_keys(ready.keys)
+        if ready.pings is not None:
+            self._pings.replace(ready.pings)
+        self.queue_event(
+            Reconfigured(ready.config.nodes, None if ready.pings is None else ready.pings.has_external_address, timing)
+        )
+        if isinstance(take.change, MeasureTimes):
+            self._meter.switch(on=take.change.on)
+
+    async def _snapshot(self) -> NodeNow:
+        now = self._node_now(link_snapshots(self._config, self._watch.links, self._streams))
+        times = TimesNow(self._config.keepalive, self._config.deadtime, self._meter.days)
+        return msgspec.structs.replace(now, times=times)
+
+    def _open_pings(self, config: HaConfig, log: Log) -> Pings:
+        return Pings(
+            config.ping,
+            config.deadtime + EVERY_MS_MAX,
+            # Several pings must fit into half of deadtime.
+            min(EVERY_MS_MAX, max(config.keepalive, config.deadtime // 8)),
+            log.note,
+            lambda asked_at: self.queue_event(AddressAnswered(asked_at)),
+            self._watch.is_peers_address,
+        )
+
+    # events
+
+    @property
+    def _pause_ms(self) -> int:
+        """The longest tolerable pause. Peers count deadtime from the last heartbeat, up to one keepalive earlier."""
+        return max(self._config.deadtime - self._config.keepalive, self._config.deadtime // 2)
+
+    @property
+    def _lost_after_ms(self) -> int:
+        return self._config.deadtime
+
+    def _decide(self, event: Event, now: Milliseconds) -> list[Effect]:
+        effects = self._node.handle(event, now)
+        self._probes.me = self._node.me
+        return effects
+
+    def _after_events(self) -> None:
+        rested, self._watch.rest_ms = self._watch.rest_ms, self._node.rest_ms
+        if rested and not self._watch.rest_ms:
+            self._watch.catch_up()
+
+    def _check_links(self, now: Milliseconds) -> None:
+        self._watch.check_links(now)
+        silence = max(self._config.warntime, 2 * self._config.keepalive)
+        self._streams.close_silent(Milliseconds(now - silence))
+
+    def _before_timer(self, name: str) -> None:
+        if name.startswith(DETECTOR_TIMERS) and self._node.would_lose(name, boot_clock()):
+            self._watch.catch_up()  # a peer's heartbeat may be waiting in the socket
+
+    def _update_crash_announcer(self, now: Milliseconds) -> None:
+        self._crash_announcer.refresh(
+            self._place.name, self._watch.links, now, understood=self._node.last_words_understood
+        )
+
+    def _echo_peers(self) -> tuple[str, ...]:
+        return tuple(peer.name for peer in self._node.hears) if self._node.echo_understood else ()
+
+    def _send_echo(self, to: str, asked_at_us: int, is_answer: bool) -> None:
+        if self._me is not None and (sealed := self._keys.seal(Echo(self._me, to, asked_at_us, is_answer))) is not None:
+            self._watch.send(sealed, (to,))
+
+    def _links_renewed(self) -> None:
+        self._listen(self._watch.links)
+
+    def _datagram(self, link: UdpLink, data: bytes, source: tuple[str, int]) -> None:
+        try:
+            opened = self._keys.open(data, link.name)
+            if opened.sender == self._me:
+                return  # this node's own multicast or broadcast packet
+            packet = self._packets.read(opened.sender.name, opened.payload)
+            if packet.sender != opened.sender:
+                raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {packet.sender.name}")
+        except (DatagramRefused, msgspec.MsgspecError) as error:
+            self._count_refusal(with_port(*source), str(error))
+            return
+        if isinstance(packet, OtherEngine):
+            if packet.to == self._me:
+                self._met_other_engine(packet.sender.name, packet.engine, source, gives_way=True)
+            return
+        if isinstance(packet, Echo):
+            if packet.to == self._place.name and not opened.repeated:
+                self._meter.on_echo(packet)
+            return
+        if isinstance(packet, SizeProbe | SizeReport):
+            if opened.sender.name != self._place.name:
+                self._probes.on_packet(link, packet, len(data), source[0])
+            return
+        if isinstance(packet, Heartbeat):
+            self._watch.knows_ipv6[opened.sender.name] = packet.understands >= UNDERSTANDS_IPV6
+        now = boot_clock()
+        if not isinstance(packet, LastWord):  # a crash announcement does not show that the peer is alive
+            hears_me = self._me in packet.hears if link.directed and isinstance(packet, Heartbeat) else None
+            self._watch.record_datagram(link, opened.sender.name, source[0], now, hears_me=hears_me)
+            self._streams.on_peer_seen(link, opened.sender, now)
+        if not opened.repeated:
+            self.queue_event(DatagramReceived(packet, link.name))
+
+    # effects
+
+    def _perform_own(self, effect: SendDatagram | AskArbiter) -> None:
+        match effect:
+            case SendDatagram(to, packet):
+                if (sealed := self._keys.seal(packet)) is not None:
+                    self._watch.send(sealed, to)
+            case AskArbiter(question):
+                self._arbiter.send(self._keys.seal(question))
+            case _:
+                assert_never(effect)
+
+    # status
+
+    def _links_status(self, now: Milliseconds) -> list[LinkStatus]:
+        since = Milliseconds(now - self._config.deadtime)
+        links = [
+            LinkStatus(
+                link.name + (" (removed from ha.cf; open until no node needs it)" if link.retired else ""),
+                link.peers_heard(since),
+                link.narrow_paths(),
+                ((self._place.name, link.local), *((name, last.address) for name, last in link.heard.items())),
+            )
+            for link in self._watch.links
+        ]
+        links += [LinkStatus(f"ping {name}", (name,) if answers else ()) for name, answers in self._pings.status()]
+        return links
+
+    def _own_status(self, status: Status) -> Status:
+        return msgspec.structs.replace(status, only_ipv4=self._watch.only_ipv4)

@@ -1,0 +1,391 @@
+"""The pure core logic that both cluster stacks share.
+
+It manages incarnations, supervises and notifies the executor and controller, and tracks watchdog self-fencing.
+docs/design/messaging.md lists the guarantees that it provides.
+"""
+
+from abc import ABC, abstractmethod
+from enum import Enum
+from typing import Generic, TypeVar
+
+from heartbeat.events import Booted, DurableState, LayerEffect, PromiseReset, RebootNode
+from heartbeat.file_changes import WatchdogNow
+from heartbeat.messages import (
+    ClusterSettings,
+    LinkStatus,
+    Member,
+    NodesEmptying,
+    PeerProcess,
+    PeerState,
+    Quorum,
+    SelfReset,
+    SelfResets,
+    Status,
+    StopReady,
+    View,
+    ViewInstalled,
+    ViewLost,
+    Welcome,
+)
+from heartbeat.quorum.watchdog_fencing import VOTERS_MIN, PeerPromises, ResetPromise
+from heartbeat.supervision.events import (
+    Begin,
+    ChildAttached,
+    CompanyChanged,
+    EndHeartbeat,
+    ProcessStarted,
+    SayGoodbye,
+    SupervisorEvent,
+    TellExecutor,
+    ToController,
+)
+from heartbeat.supervision.supervisor import Supervisor
+from heartbeat.views.departed_nodes import Departed
+from heartbeat.views.draining_peers import DrainingPeers
+from heartbeat.views.durable_state import DurableStateTracker
+from ipc.log.record import Note
+from ipc.supervision import ViewState
+from ipc.time_units import Milliseconds
+
+EngineEffect = TypeVar("EngineEffect")
+
+
+class Lifecycle(Enum):
+    """The lifecycle phase of the node's current incarnation."""
+
+    BEGINNING = "beginning"
+    """The generation is not on disk yet, so the node neither sends nor accepts packets."""
+    LIVING = "running"
+    LEAVING = "leaving"
+    """The node is delivering its leave announcement."""
+    OVER = "stopped"
+
+
+class MessagingLayer(ABC, Generic[EngineEffect]):
+    """The base class of the top-level cores of the native and Corosync cluster stacks."""
+
+    def __init__(self, name: str, settings: ClusterSettings, saved: DurableState, promise: ResetPromise) -> None:
+        self._name = name
+        self._settings = settings
+        self._promises = DurableStateTracker(saved)
+        self._supervisor = Supervisor(settings.crmd_restart_bound_ms)
+        self._lifecycle = Lifecycle.BEGINNING
+        self._me = Member(name, saved.generation)
+        self._voted_before = saved.voted
+        self._informed: tuple[Member, ...] = ()
+        """The members that know which resources this node leaves running."""
+        self.awaited: tuple[str, ...] = ()
+        """The guests that may still migrate to this node after it has left."""
+        self.keeps_watchdog = False
+        """Whether the watchdog must reset the machine despite a clean shutdown.
+
+        This applies if resources may keep running here, and nodes that are unaware of them could assume a reset and
+        start them.
+        """
+        self._departed = Departed()
+        self._draining = DrainingPeers()
+        self._draining_reported = NodesEmptying(())
+        self._promise = promise
+        self._peer_promises = PeerPromises()
+        self._resets_reported: tuple[SelfReset, ...] = ()
+        self._predecessor_alive = False
+        self._peer_states: dict[Member, PeerState] = {}
+        self._peers_changed = False
+        self._dc = ""
+
+    # methods that each cluster stack implements
+
+    @property
+    @abstractmethod
+    def view(self) -> View | None:
+        """The installed view."""
+
+    @property
+    @abstractmethod
+    def quorum(self) -> Quorum:
+        """The quorum state of the current view."""
+
+    @property
+    @abstractmethod
+    def hears(self) -> tuple[Member, ...]:
+        """The reachable peer incarnations, to which TCP streams should be open."""
+
+    @property
+    @abstractmethod
+    def _voters(self) -> tuple[str, ...]:
+        """The nodes with a vote."""
+
+    @abstractmethod
+    def _members_states(self) -> list[tuple[Member, PeerState]]:
+        """Return the controller state that each other member reports."""
+
+    @abstractmethod
+    def _on_incarnation_started(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Start communicating as a new incarnation."""
+
+    @abstractmethod
+    def _readiness_changed(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Handle a change in whether this node is ready to be a member."""
+
+    @abstractmethod
+    def _announce_leave(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Send the leave announcement, and exit afterwards."""
+
+    # state that the I/O shell reads
+
+    @property
+    def me(self) -> Member | None:
+        """This node's incarnation, or None until its generation is on disk."""
+        return self._me if self._lifecycle in (Lifecycle.LIVING, Lifecycle.LEAVING) else None
+
+    @property
+    def left_running(self) -> tuple[str, ...]:
+        """The unmanaged resources that keep running after this node has left."""
+        return self._supervisor.left_running
+
+    @property
+    def resets_itself(self) -> bool:
+        """Whether the peers rely on this node to reset itself if it is isolated."""
+        return self._promise.given
+
+    def may_feed_watchdog(self, now: Milliseconds) -> bool:
+        """Return whether the watchdog may be fed. It must not be fed once the peers may be waiting for a reset."""
+        return self._promise.may_feed(self._voters, self._departed.known_down(self.view), now)
+
+    @property
+    def takeover_ms(self) -> int:
+        """How long after this node falls silent the others take over if fencing is off."""
+        return self._settings.deadtime_ms + self._settings.stop_grace_ms
+
+    @property
+    def silence_ms(self) -> int:
+        """How long the loss of one node can interrupt communication between the surviving nodes."""
+        return self._settings.deadtime_ms
+
+    def watchdog_timeout_due(self) -> int:
+        """Return the watchdog timeout that the I/O shell must set now, or 0. The shell then calls `watchdog_set`."""
+        return self._promise.timeout_due(self._relying())
+
+    def watchdog_set(self, timeout_ms: int, *, offered_ms: int = 0) -> None:
+        """Record the watchdog's timeout. `offered_ms` is the device's alternative to an unsupported requested value."""
+        self._promise.armed(timeout_ms)
+        self._promise.switch_to(offered_ms)
+
+    def watchdog_now(self, timeout_ms: int, longest_ms: int) -> WatchdogNow:
+        """Return the state of watchdog fencing, given the device's current and maximum timeouts."""
+        promise = self._promise
+        if self._relying().difference(self.view.names if self.view else ()):
+            longest_ms = timeout_ms  # a lost peer cannot learn of a longer timeout
+        is_wanted = promise.wanted and len(self._voters) >= VOTERS_MIN
+        return WatchdogNow(timeout_ms, promise.needed_ms, longest_ms, is_wanted, promise.advertised_ms > 0)
+
+    def _relying(self) -> set[str]:
+        nodes = (*self._voters, *(name for name, _ in self._settings.node_ids))
+        return self._promise.relying(nodes, self._departed.known_down(self.view))
+
+    def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
+        """Return the node's status for `heartbeat status`."""
+        return Status(
+            node=self._name,
+            pid=pid,
+            generation=self._me.generation,
+            state=self._lifecycle.value,
+            view=self.view,
+            quorum=self.quorum,
+            links=links,
+            processes=(*self._supervisor.processes, *self._engine_status(now)),
+            dc=self._dc,
+            node_ids=self._settings.node_ids,
+            deadtime_ms=self._settings.deadtime_ms,
+        )
+
+    @abstractmethod
+    def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
+        """Return the stack-specific status lines as (name, state) pairs."""
+
+    # incarnations
+
+    def _boot(self, booted: Booted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        self._predecessor_alive = booted.predecessor_alive
+        self._promise.armed(booted.watchdog_ms)
+        return [*self._begin_incarnation(), *self._supervise(Begin(), now)]
+
+    def _begin_incarnation(self) -> list[LayerEffect | EngineEffect]:
+        self._lifecycle = Lifecycle.BEGINNING
+        self._voted_before = self._promises.asked.voted
+        return [self._promises.allocate_generation()]
+
+    def _on_child_started(
+        self, event: ChildAttached | ProcessStarted, now: Milliseconds
+    ) -> list[LayerEffect | EngineEffect]:
+        greeting = self._greet(event) if isinstance(event, ChildAttached) else []
+        effects: list[LayerEffect | EngineEffect] = [*greeting, *self._supervise(event, now)]
+        if not self._predecessor_alive or event.process != "lrmd":
+            return effects
+        self._predecessor_alive = False  # a new executor starts only after the old processes have exited
+        return [*effects, *self._activate_if_ready(now)] if self._lifecycle is Lifecycle.BEGINNING else effects
+
+    def _activate_if_ready(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Activate the new incarnation once its generation is on disk and the previous crash announcer has finished.
+
+        Its first packet makes the peers reject any further announcements of the previous incarnation.
+        """
+        generation = self._promises.synced.generation
+        if self._predecessor_alive or generation < self._promises.asked.generation:
+            return []
+        self._lifecycle = Lifecycle.LIVING
+        self._me = Member(self._name, generation)
+        self._promise.start_incarnation()
+        self._peer_states.clear()
+        note = Note(
+            "info",
+            "node.life",
+            f"{self._name} started cluster messaging with generation {generation}",
+            {"generation": generation},
+        )
+        return [note, *self._on_incarnation_started(now)]
+
+    def _stop_ready(self, message: StopReady) -> None:
+        self.awaited = message.awaited
+        if message.leave:
+            self._informed = self.view.members if self.view is not None and self.view.number == message.view else ()
+
+    def _leave(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        if self._lifecycle is not Lifecycle.LIVING:
+            return self._end(0, reason)
+        # Every member knows about incoming migrations from this node's operation history.
+        informed = self._informed if self.left_running or self.view is None else self.view.members
+        know = {self._name, *(member.name for member in informed)}
+        down = self._departed.known_down(self.view)
+        may_run = bool(self.left_running or self.awaited)
+        self.keeps_watchdog = may_run and not self._promise.may_disarm(know, self._voters, down)
+        members = self.view.members if self.left_running and self.view is not None else ()
+        if strangers := [member.name for member in members if member not in self._informed]:
+            # These members joined after the controller finished. A leave announcement would imply to them that nothing
+            # runs here.
+            return self._end(
+                0,
+                "exiting without a leave announcement: the resources left running here are unknown to "
+                f"{', '.join(strangers)}",
+            )
+        self._lifecycle = Lifecycle.LEAVING
+        return [Note("notice", "node.leaving", f"{self._name} is leaving the cluster"), *self._announce_leave(now)]
+
+    def _end(self, code: int, reason: str) -> list[LayerEffect | EngineEffect]:
+        self._lifecycle = Lifecycle.OVER
+        return [Note("notice" if code == 0 else "critical", "node.exit", reason), EndHeartbeat(code, reason)]
+
+    def _reset(self, reason: str) -> list[LayerEffect | EngineEffect]:
+        self._lifecycle = Lifecycle.OVER
+        return [Note("critical", "node.reset", f"Rebooting this node: {reason}"), RebootNode(reason)]
+
+    def _settle_promise(self, now: Milliseconds) -> list[LayerEffect]:
+        if not (self._promise.wanted or self._promise.given):
+            return []
+        view = self.view if self.quorum.basis == "majority" else None
+        given = self._promise.settle(view, self._voters, self._departed.known_down(self.view), now)
+        if given is None:
+            return []
+        text = (
+            "Watchdog self-fencing is active: this node resets itself when it is cut off"
+            if given
+            else ("Watchdog self-fencing is no longer active on this node")
+        )
+        return [PromiseReset(given), Note("notice", "watchdog.promise", text, {"given": given})]
+
+    # executor and controller
+
+    def _supervise(self, event: SupervisorEvent, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        was_ready = self._supervisor.ready
+        effects: list[LayerEffect | EngineEffect] = []
+        for effect in self._supervisor.handle(event, now):
+            match effect:
+                case SayGoodbye(reason):
+                    effects += self._leave(reason, now)
+                case EndHeartbeat():
+                    self._lifecycle = Lifecycle.OVER
+                    effects.append(effect)
+                case _:
+                    effects.append(effect)
+        if self._supervisor.ready != was_ready and self._lifecycle is Lifecycle.LIVING:
+            effects += self._readiness_changed(now)
+        return effects
+
+    def _greet(self, event: ChildAttached) -> list[LayerEffect]:
+        view = self.view
+        if event.process == "lrmd":
+            return [TellExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
+        self._resets_reported = ()
+        self._peer_states = dict(self._members_states())
+        lost, lost_at = self._departed.lost(view)
+        welcome = Welcome(
+            node=self._name,
+            generation=self._me.generation,
+            nodes=self._voters,
+            settings=self._settings,
+            view=view,
+            quorum=self.quorum,
+            peers=tuple((member.name, state) for member, state in self._peer_states.items()),
+            down=self._departed.known_down(view),
+            emptying=self._draining.nodes,
+            takes_files=True,
+            lost=lost,
+            lost_at=lost_at,
+            stop_failed=self._draining.stop_failed(self._departed.known_down(view)),
+        )
+        return [ToController(welcome)]
+
+    def _remember_view(
+        self, view: View, left: tuple[str, ...], lost: tuple[str, ...], detected_at: Milliseconds
+    ) -> list[LayerEffect]:
+        self._peers_changed = True
+        self._departed.installed(view, left, lost, detected_at)
+        self._peer_promises.left(left)
+        return [*self._draining.installed(view)]
+
+    def _notify_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Send a new view to the executor and then to the controller.
+
+        In the opposite order, the executor could reject the controller's first request.
+        """
+        view = message.view
+        company = self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
+        return [TellExecutor(ViewState(view.number, self._me.generation)), ToController(message), *company]
+
+    def _notify_view_lost(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        self._departed.forget()
+        self._peer_promises.forget()
+        company = self._supervise(CompanyChanged(accompanied=False), now)
+        return [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason)), *company]
+
+    def _notify_changes(self, now: Milliseconds) -> list[LayerEffect]:
+        """Notify the controller of changed peer states, draining nodes and watchdog promises.
+
+        This runs after each event. The controller must learn that a node is draining before it gets a view without that
+        node.
+        """
+        if self._lifecycle is Lifecycle.OVER:
+            return []
+        effects = self._settle_promise(now) if self._lifecycle is Lifecycle.LIVING else []
+        effects += self._notify_peer_states()
+        emptying = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
+        if emptying != self._draining_reported:
+            self._draining_reported = emptying
+            effects.append(ToController(emptying))
+        if (given := self._peer_promises.given) != self._resets_reported:
+            self._resets_reported = given
+            effects.append(ToController(SelfResets(given)))
+        return effects
+
+    def _notify_peer_states(self) -> list[LayerEffect]:
+        """Notify the controller of changes in the other controllers' states. A new member is assumed to be up."""
+        if not self._peers_changed:
+            return []
+        self._peers_changed = False
+        effects: list[LayerEffect] = []
+        told, self._peer_states = self._peer_states, {}
+        for member, state in self._members_states():
+            self._peer_states[member] = state
+            if state != told.get(member, "up"):
+                effects.append(ToController(PeerProcess(member.name, state)))
+        return effects

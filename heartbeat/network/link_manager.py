@@ -1,0 +1,221 @@
+"""Send and receive on the daemon's links, reopen them after interface changes, and log link failures."""
+
+import asyncio
+from collections.abc import Callable
+
+from heartbeat.addresses import without_zone, zone_of
+from heartbeat.network.link_buffers import fit_buffers
+from heartbeat.network.links import LastHeard, LinkError, Receive, UdpLink
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
+
+
+class LinkManager:
+    """Manages the open links and logs each change in their state once."""
+
+    def __init__(
+        self, silent_after: Milliseconds, receive: Receive, note: Callable[[Note], None], renewed: Callable[[], None]
+    ) -> None:
+        """`receive` is called for each datagram, and `renewed` after links were reopened or closed."""
+        self.silent_after = silent_after
+        self._receive = receive
+        self._note = note
+        self._renewed = renewed
+        self.links: list[UdpLink] = []
+        self.nodes: tuple[str, ...] = ()
+        """The nodes listed in ha.cf."""
+        self.knows_ipv6: dict[str, bool] = {}
+        """Whether each peer supports IPv6, according to its latest heartbeat."""
+        self.rest_ms = 0
+        """The delay after a read, so that the following datagrams are read as one batch."""
+        self._resting: dict[UdpLink, asyncio.TimerHandle] = {}
+        self._lacking: list[str] = []
+        """The sysctl settings that are needed for sufficiently large socket buffers."""
+        self._failing: set[str] = set()
+        """Links on which sending fails."""
+        self._hears: dict[tuple[str, str], bool] = {}
+        """Whether packets are arriving, by (link, peer)."""
+
+    def begin(self, links: list[UdpLink], nodes: tuple[str, ...]) -> None:
+        """Start reading from additional links, and size all socket buffers for the given nodes."""
+        self.links, self.nodes = [*self.links, *links], nodes
+        self._fit_buffers()
+        for link in links:
+            self._listen(link)
+
+    def _listen(self, link: UdpLink) -> None:
+        asyncio.get_running_loop().add_reader(link.socket.fileno(), self._read, link)
+
+    def _stop_listening(self, link: UdpLink) -> None:
+        asyncio.get_running_loop().remove_reader(link.socket.fileno())
+        if (timer := self._resting.pop(link, None)) is not None:
+            timer.cancel()
+
+    def _read(self, link: UdpLink) -> None:
+        if link.receive(self._receive) is not None and self.rest_ms:
+            self._stop_listening(link)
+            self._delay_read(link)
+
+    def _delay_read(self, link: UdpLink) -> None:
+        self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._read_batch, link)
+
+    def _read_batch(self, link: UdpLink) -> None:
+        """Read the batched datagrams. Continue batching for as long as each read returns some."""
+        self._resting.pop(link).cancel()
+        if link.receive(self._receive) and self.rest_ms:
+            self._delay_read(link)
+        else:
+            self._listen(link)
+
+    def catch_up(self) -> None:
+        """Immediately read all datagrams that batching has delayed."""
+        for link in list(self._resting):
+            self._read_batch(link)
+
+    def _fit_buffers(self) -> None:
+        lacking = sorted({setting for link in self.links for setting in fit_buffers(link.socket, self.nodes)})
+        if lacking and lacking != self._lacking:
+            text = (
+                f"The socket buffers are too small for the heartbeats of {len(self.nodes)} nodes, so "
+                f"packets may be lost. Run 'sysctl -w {' '.join(lacking)}', then 'heartbeat reload'"
+            )
+            self._note(Note("warning", "link.buffers", text))
+        self._lacking = lacking
+
+    def close(self) -> None:
+        """Close all links."""
+        for link in self.links:
+            self._stop_listening(link)
+            link.close()
+
+    def send(self, data: bytes, to: tuple[str, ...]) -> None:
+        """Send on every link."""
+        for link in self.links:
+            error = link.send(data, to)
+            if error is None and link.name in self._failing:
+                self._failing.discard(link.name)
+                self._note(Note("notice", "link.sends_again", f"Sending on {link.name} works again"))
+            elif error is not None and link.name not in self._failing:
+                self._failing.add(link.name)
+                text = f"Sending on {link.name} fails: {error.strerror}"
+                self._note(Note("warning", "link.send_failed", text, {"link": link.name}))
+
+    def record_datagram(
+        self, link: UdpLink, peer: str, address: str, now: Milliseconds, *, hears_me: bool | None
+    ) -> None:
+        """Record an authenticated datagram from a peer.
+
+        `hears_me` is whether the peer reports receiving this node's heartbeats, or None if the packet does not say.
+        """
+        before = link.heard.get(peer)
+        heard = link.heard[peer] = LastHeard(address, now)
+        if link.directed:
+            if hears_me is not True and before is not None:
+                heard.unheard_since = before.unheard_since
+            if hears_me is False and heard.unheard_since is None:
+                heard.unheard_since = now
+            self._learn_address(link, peer, before, heard)
+        self._log_reachability(link, peer, hears=True)
+
+    def _learn_address(self, link: UdpLink, peer: str, before: LastHeard | None, heard: LastHeard) -> None:
+        """Add a peer's source address as a destination if ha.cf does not list it.
+
+        This keeps nodes connected after an address change, or if one has an outdated ha.cf. The address is not added on
+        the first packet, because a peer with several addresses may be reachable at the configured one.
+        """
+        if (heard.address, link.port) in link.targets:
+            link.guests.pop(peer, None)
+            return
+        since = heard.unheard_since
+        moved = before is not None and before.address != heard.address
+        if peer in link.guests or moved or (since is not None and heard.at - since >= self.silent_after // 2):
+            link.guests[peer] = heard.address
+
+    def heard_lately(self, link: UdpLink, now: Milliseconds) -> tuple[str, ...]:
+        """Return the peers from which a packet arrived on the link within deadtime."""
+        return link.peers_heard(Milliseconds(now - self.silent_after))
+
+    @property
+    def only_ipv4(self) -> tuple[str, ...]:
+        """The peers that did not support IPv6 when last seen. Empty if no IPv4 link is open."""
+        if all(link.plan.is_ipv6 for link in self.links):
+            return ()
+        return tuple(sorted(name for name, knows in self.knows_ipv6.items() if not knows))
+
+    def is_peers_address(self, address: str) -> bool:
+        """Return whether any peer's packets came from this address."""
+        links = [link for link in self.links if zone_of(address) in ("", link.device)]
+        return any(heard.address == without_zone(address) for link in links for heard in link.heard.values())
+
+    def check_links(self, now: Milliseconds) -> None:
+        """Reopen stale links, log silent peers and close retired links. Call this periodically.
+
+        With redundant links, the failure of one would otherwise go unnoticed until it is needed.
+        """
+        self._renew()
+        for link in self.links:
+            for peer, heard in link.heard.items():
+                hears = now - heard.at <= self.silent_after
+                self._log_reachability(link, peer, hears=hears)
+                if not hears:
+                    link.guests.pop(peer, None)
+        self._close_retired(now)
+
+    def _close_retired(self, now: Milliseconds) -> None:
+        """Close each link that was removed from ha.cf once all its peers are reachable on other links.
+
+        Nodes reload one at a time, so an old link may be their only connection until the last one has reloaded.
+        """
+        retired = [link for link in self.links if link.retired]
+        if not retired:
+            return
+        since = Milliseconds(now - self.silent_after)
+        elsewhere = {peer for link in self.links if not link.retired for peer in link.peers_heard(since)}
+        gone = [link for link in retired if elsewhere.issuperset(link.peers_heard(since))]
+        for link in gone:
+            self._stop_listening(link)
+            link.close()
+            self._note(
+                Note(
+                    "notice",
+                    "link.closed",
+                    f"Closed the link {link.name}, which was removed from ha.cf",
+                    {"link": link.name},
+                )
+            )
+        if gone:
+            self.links = [link for link in self.links if link not in gone]
+            self._hears = {key: hears for key, hears in self._hears.items() if key[0] in {x.name for x in self.links}}
+            self._renewed()
+
+    def _log_reachability(self, link: UdpLink, peer: str, *, hears: bool) -> None:
+        if self._hears.get((link.name, peer), False) == hears:
+            return
+        self._hears[link.name, peer] = hears
+        fields: dict[str, str | int | bool] = {"link": link.name, "peer": peer}
+        if hears:
+            self._note(Note("info", "link.up", f"Receiving heartbeats from {peer} on {link.name}", fields))
+        else:
+            self._note(
+                Note("warning", "link.silent", f"No longer receiving heartbeats from {peer} on {link.name}", fields)
+            )
+
+    def _renew(self) -> None:
+        """Reopen the sockets of interfaces that were recreated or have a new address."""
+        renewed = False
+        for link in self.links:
+            if not link.is_stale():
+                continue
+            self._stop_listening(link)
+            try:
+                link.renew()
+                renewed = True
+                self._note(Note("notice", "link.renewed", f"Reopened the link {link.name}", {"link": link.name}))
+            except LinkError as error:
+                if link.name not in self._failing:
+                    self._failing.add(link.name)
+                    self._note(Note("warning", "link.lost", str(error), {"link": link.name}))
+            self._listen(link)
+        if renewed:
+            self._fit_buffers()
+            self._renewed()

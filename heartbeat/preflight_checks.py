@@ -1,0 +1,222 @@
+"""Validate a node's configuration files before startup and report all problems at once."""
+
+import contextlib
+import os
+import stat
+import subprocess
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import msgspec
+
+from heartbeat.cluster_queries import QueryFailed, member_trials
+from heartbeat.config.authkeys import AuthKeys, parse_authkeys, read_authkeys
+from heartbeat.config.cib_import_settings import NOTHING_NAMED, ForImport
+from heartbeat.config.cluster_stack import last_engine
+from heartbeat.config.cluster_wide_settings import cluster_wide_values, differences
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
+from heartbeat.config.links import Link, describe
+from heartbeat.corosync import service_control
+from heartbeat.messages import Status, StatusQuery
+from heartbeat.network.links import LinkError, check_links, plan_links
+from ipc.files.node_directories import NodeDirectories
+from ipc.module_command import module_command
+from ipc.text.config_problems import Problem, Severity, has_errors, render
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+
+SUBPROCESS_S_MAX = 300.0
+"""The timeout of the checker subprocess. It is generous so that high load does not prevent a node from starting."""
+WITHOUT_PASSWORD = frozenset({"meatware", "null", "ssh", "suicide"})
+"""Classic STONITH plugins that have no password."""
+
+_OWN_LOGS = {"logfile": "ha-log", "debugfile": "ha-debug"}
+
+
+@dataclass(frozen=True, slots=True)
+class CheckedFiles:
+    """The result of a configuration check: the messages, and the configuration and keys if there were no errors."""
+
+    config: HaConfig | None
+    keys: AuthKeys | None
+    lines: tuple[str, ...]
+    named: ForImport = NOTHING_NAMED
+    """The nodes and fence devices listed in ha.cf, available even if the file has errors."""
+    severities: tuple[Severity, ...] = ()
+
+
+def check_files(
+    directories: NodeDirectories, node: str, changed: Mapping[str, bytes] | None = None, only_ipv4: Sequence[str] = ()
+) -> CheckedFiles:
+    """Validate ha.cf and authkeys, including the network interfaces and host names that ha.cf refers to.
+
+    `changed` maps a file name to new content to check in place of the file. `only_ipv4` lists the nodes whose software
+    version does not support IPv6.
+    """
+    path, secrets = directories.config / "ha.cf", directories.config / "authkeys"
+    changed = changed or {}
+    result = parse_ha_cf(changed[path.name], path, node) if path.name in changed else read_ha_cf(path, node)
+    keys = read_authkeys(secrets)
+    if keys.keys is not None and secrets.name in changed:
+        keys = parse_authkeys(changed[secrets.name], secrets)
+    problems = [*result.problems, *keys.problems]
+    impossible = dict(check_links(tuple(result.link_lines)))
+    possible = tuple(link for link in result.link_lines if link not in impossible)
+    for link, reason in impossible.items():
+        line, text = result.link_lines[link], f"{describe(link)}: {reason}"
+        if possible and link in result.dispensable:
+            problems.append(Problem("warning", path, line, f"{text}; the line is ignored"))
+        else:
+            problems.append(Problem("error", path, line, text))
+    logs: dict[str, str] = {}
+    if result.config is not None:
+        problems += _check_ipv4(possible, [name for name in only_ipv4 if name in result.config.nodes], path)
+        problems += _check_engine(result.config, path, result.lines.get("engine", 0), directories.state)
+        for name, why in _unwritable_logs(result.config, directories.log).items():
+            logs[name] = str(directories.log / _OWN_LOGS[name])
+            problems.append(Problem("warning", path, result.lines[name], f"{name}: {why}; using {logs[name]}"))
+        problems += _check_secrets(result.config, path)
+    lines = tuple(render(problem) for problem in problems)
+    severities = tuple(problem.severity for problem in problems)
+    if result.config is None or has_errors(problems):
+        return CheckedFiles(None, None, lines, result.named, severities)
+    config = replace(
+        result.config,
+        links=tuple(link for link in result.config.links if link in possible),
+        logfile=logs.get("logfile", result.config.logfile),
+        debugfile=logs.get("debugfile", result.config.debugfile),
+    )
+    return CheckedFiles(config, keys.keys, lines, result.named, severities)
+
+
+def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[Problem]:
+    """Reject a change of the cluster stack in ha.cf.
+
+    A node that switched alone could not communicate with its peers, and each side would consider the other lost.
+    """
+    try:
+        last = last_engine(state)
+    except PermissionError:
+        return []  # this user cannot start the node either
+    except (OSError, ValueError) as error:
+        return [Problem("error", path, line, f"engine: cannot determine the previously used cluster stack: {error}")]
+    if last in (None, config.engine):
+        return []
+    expected = f"engine {last}; to switch all nodes together, run 'crm cluster engine {config.engine}'"
+    return [Problem("error", path, line, f"engine: this node last ran on {last}", config.engine, expected)]
+
+
+def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> list[Problem]:
+    """Reject an IPv6-only configuration that would disconnect the IPv4-only nodes in `needing`."""
+    with contextlib.suppress(LinkError):  # name resolution errors are reported when the link is opened
+        if needing and links and all(plan.is_ipv6 for plan in plan_links(links)):
+            names = ", ".join(needing)
+            text = f"no IPv4 link is left, which would disconnect {names}: the software there does not support IPv6"
+            return [Problem("error", path, 0, text, expected=f"an IPv4 link until the software on {names} is updated")]
+    return []
+
+
+def _unwritable_logs(config: HaConfig, made: Path) -> dict[str, str]:
+    """Return, for each log directive, the reason why its file is not writable. This never prevents a start.
+
+    `made` is the default log directory, which is created at startup. Other directories are not created, because they
+    may belong to an unmounted filesystem.
+    """
+    unfit = {}
+    for name, value in (("logfile", config.logfile), ("debugfile", config.debugfile)):
+        if value is None or Path(value).parent == made:
+            continue
+        if os.path.isdir(value):
+            unfit[name] = f"{value} is a directory"
+        elif not os.path.isdir(directory := os.path.dirname(value)):
+            unfit[name] = f"the directory of {value} does not exist (mkdir -p {directory})"
+        elif not os.access(value if os.path.exists(value) else directory, os.W_OK):
+            unfit[name] = f"{value} is not writable"
+    return unfit
+
+
+def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
+    """Warn about fence device passwords in world-readable files."""
+    problems: list[Problem] = []
+    for line, (kind, *words) in ((stonith.line, stonith.words) for stonith in config.stonith):
+        device = words[0] if kind == "stonith" else words[1]
+        if device.removeprefix("external/") in WITHOUT_PASSWORD:
+            continue
+        holder = Path(words[1]) if kind == "stonith" else path
+        try:
+            is_open = bool(holder.stat().st_mode & stat.S_IROTH)
+        except OSError:
+            continue  # reported when the file is imported
+        if is_open:
+            text = f"{kind}: all users can read the parameters of {device} in {holder}, including any password"
+            problems.append(
+                Problem("warning", path, line, text, expected=f"a file that only root can read: chmod 600 {holder}")
+            )
+    return problems
+
+
+def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
+    """Validate ha.cf, authkeys, haresources and cib.xml.
+
+    The last two are checked in a subprocess. If the node is running, its ha.cf is also compared with that of the other
+    members.
+    """
+    status = running_status(directories)
+    checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else ())
+    right, lines = _check_in_subprocess(directories, checked.named)
+    others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
+    if (
+        checked.config is not None
+        and checked.config.engine == "corosync"
+        and (obstacle := service_control.preflight_error(node))
+    ):
+        right = False
+        others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
+    lines = (*checked.lines, *lines, *map(render, others))
+    return CheckedFiles(checked.config, checked.keys, lines) if right else CheckedFiles(None, None, lines)
+
+
+def running_status(directories: NodeDirectories) -> Status | None:
+    """Return the status of the local daemon, or None if it does not answer."""
+    try:
+        with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
+            connection.send(msgspec.msgpack.encode(StatusQuery()))
+            return msgspec.msgpack.decode(connection.receive(), type=Status)
+    except (DaemonUnreachable, TimeoutError, msgspec.MsgspecError):
+        return None
+
+
+def _compare_with_members(directories: NodeDirectories, node: str, config: HaConfig) -> list[Problem]:
+    path = directories.config / "ha.cf"
+    try:
+        trials = member_trials(directories)
+    except QueryFailed as error:
+        return [Problem("info", path, 0, f"not compared with the other nodes: {error}")]
+    members = {name: {setting.name: setting.in_file for setting in trial.settings} for name, trial in trials.items()}
+    expected = "the same value on all nodes before any node is restarted"
+    found = differences({**members, node: cluster_wide_values(config)})
+    return [Problem("warning", path, 0, sentence, expected=expected) for _, sentence in found]
+
+
+def _check_in_subprocess(directories: NodeDirectories, named: ForImport) -> tuple[bool, tuple[str, ...]]:
+    path = directories.config / "haresources"
+    try:
+        if not path.exists() and not named.stonith and not (directories.cib / "cib.xml").exists():
+            return True, ()
+    except PermissionError as error:
+        return False, (f"{error.filename}: error: permission denied; run this command as root or the daemons' user",)
+    command, environment = module_command("crmd.start_check")
+    try:
+        done = subprocess.run(
+            [*command, str(path), *named.nodes],
+            env={**os.environ, **environment, **directories.environment()},
+            cwd="/",
+            input=msgspec.json.encode(named.stonith).decode(),  # not an argument: passwords would be seen in `ps`
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=SUBPROCESS_S_MAX,
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return False, (f"{path}: error: could not be checked: {error}",)
+    return done.returncode == 0, tuple(done.stderr.splitlines())

@@ -1,0 +1,143 @@
+"""Query and control heartbeat.service, so that `heartbeat start` starts the daemon in the same way as a boot.
+
+A daemon started directly would belong to the user's login session. It would be killed when that session ends, or at the
+same time as its resources during a shutdown.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import socket
+import subprocess
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from ipc.files.node_directories import NodeDirectories
+
+UNIT = "heartbeat.service"
+SYSTEMD = Path("/run/systemd/system")
+"""This directory exists if systemd is PID 1; see sd_booted(3)."""
+OURS = "Pacekeeper"
+"""The word in the unit's description that distinguishes it from classic Heartbeat's unit."""
+_POLL_S = 0.1
+_SECONDS = {"y": 31_557_600, "month": 2_629_800, "w": 604_800, "d": 86_400, "h": 3_600, "min": 60, "s": 1, "ms": 1e-3}
+"""The length in seconds of each time unit that systemd prints; see systemd.time(7)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Unit:
+    """The state of a systemd unit. All fields are empty if systemd did not respond."""
+
+    active: str = ""
+    sub: str = ""
+    job: str = ""
+    """The pending job: `start`, `stop`, `restart` or empty. A restart becomes a start once the unit has stopped."""
+    job_waits: bool = False
+    main_pid: int = 0
+    control_pid: int = 0
+    """The PID of the running control command, such as ExecStop."""
+    stop_s_max: float = 0.0
+    """TimeoutStopSec, or 0 if there is no timeout."""
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the unit is stopping or has a pending stop or restart job."""
+        return self.active == "deactivating" or self.job in ("stop", "restart")
+
+
+def manages_node(directories: NodeDirectories, *, otherwise: bool) -> bool:
+    """Return whether the daemon should be started through systemd.
+
+    This requires Pacekeeper's unit and default settings. `otherwise` is true if a command-line option overrides a
+    setting of the unit.
+    """
+    own = any(name.startswith("PACEKEEPER_") for name in os.environ)
+    if (
+        otherwise
+        or own
+        or directories != NodeDirectories.from_environment({})
+        or os.geteuid() != 0
+        or not SYSTEMD.is_dir()
+    ):
+        return False
+    return OURS in _systemctl("show", "--property=Description", UNIT).stdout
+
+
+def has_unit(unit: str) -> bool:
+    """Return whether systemd is running and the unit exists, even if it is masked."""
+    return SYSTEMD.is_dir() and _systemctl("show", "--value", "--property=LoadState", unit).stdout.strip() not in (
+        "",
+        "not-found",
+    )
+
+
+def query_unit(unit: str = UNIT) -> Unit:
+    """Query the state of a unit.
+
+    The job is queried first, so that the state reflects any job that is no longer listed.
+    """
+    if not SYSTEMD.is_dir():
+        return Unit()
+    jobs = _systemctl("list-jobs", "--no-legend", "--full", unit).stdout
+    shown = _systemctl("show", "--property=ActiveState,SubState,MainPID,ControlPID,TimeoutStopUSec", unit).stdout
+    return read_unit(jobs, shown)
+
+
+def read_unit(jobs: str, shown: str) -> Unit:
+    """Parse the output of `systemctl list-jobs` and `systemctl show` for one unit."""
+    _number, _name, job, state = (jobs.split() or [""] * 4)[:4]
+    values = dict(line.partition("=")[::2] for line in shown.splitlines())
+    parts = re.findall(r"([\d.]+)([a-z]+)", values.get("TimeoutStopUSec", ""))
+    return Unit(
+        active=values.get("ActiveState", ""),
+        sub=values.get("SubState", ""),
+        job=job,
+        job_waits=state == "waiting",
+        main_pid=int(values.get("MainPID", 0)),
+        control_pid=int(values.get("ControlPID", 0)),
+        stop_s_max=sum(float(number) * _SECONDS.get(name, 0) for number, name in parts),
+    )
+
+
+def wait_while(holds: Callable[[Unit], bool], unit: str = UNIT, *, seconds: float = float("inf")) -> None:
+    """Poll a unit until the condition `holds` becomes false or the timeout expires."""
+    until = time.monotonic() + seconds
+    while holds(query_unit(unit)) and time.monotonic() < until:
+        time.sleep(_POLL_S)
+
+
+def run_systemctl(*words: str) -> str:
+    """Run `systemctl` and return its error message, or an empty string on success."""
+    done = _systemctl(*words)
+    return done.stderr.strip() or f"exit code {done.returncode}" if done.returncode else ""
+
+
+def is_shutting_down() -> bool:
+    """Return whether a system shutdown or reboot has begun."""
+    return _systemctl("is-system-running").stdout.strip() == "stopping"
+
+
+def extend_timeout(seconds: float) -> None:
+    """Extend systemd's timeout for the current unit command to at least `seconds` from now."""
+    notify(os.environ.get("NOTIFY_SOCKET", ""), f"EXTEND_TIMEOUT_USEC={round(seconds * 1e6)}")
+
+
+def notify(address: str, text: str) -> None:
+    """Send an sd_notify(3) message, unless `address` is empty."""
+    if address:
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
+            sock.connect("\0" + address[1:] if address.startswith("@") else address)
+            sock.send(text.encode())
+
+
+def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
+    # systemctl would report its own exit status on NOTIFY_SOCKET, and systemd would attribute it to this unit.
+    environment = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
+    try:
+        return subprocess.run(["systemctl", *words], capture_output=True, text=True, check=False, env=environment)
+    except OSError as error:
+        return subprocess.CompletedProcess(words, 1, "", str(error))

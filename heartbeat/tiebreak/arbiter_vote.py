@@ -1,0 +1,135 @@
+"""A node's side of the arbiter protocol (pure core).
+
+A node that needs the vote and does not get it stops its resources, so both nodes must agree on whether the vote is
+needed. A node that cannot reach the arbiter reports this in its heartbeats. If both do, they behave as if there were no
+arbiter. A node retracts the report when the arbiter returns, which takes effect once the peer acknowledges it.
+"""
+
+from heartbeat.messages import Member
+from heartbeat.packets import COUNTS_ON_ARBITER, NO_ARBITER, WITHOUT_ARBITER
+from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
+from heartbeat.tiebreak.quorum_inputs import VoteState
+from ipc.time_units import Milliseconds
+
+
+class ArbitersVote:
+    """Tracks the arbiter's replies to this incarnation, and the arbiter mode agreed with the peer."""
+
+    def __init__(self, configured: bool, silent_after_ms: int) -> None:
+        """The arbiter is considered unreachable after `silent_after_ms` without a reply."""
+        self.configured = configured
+        self._silent_after_ms = silent_after_ms
+        self._arbiter = 0
+        self._sequence = 0
+        self._answered = 0
+        self._wanted_since = 0
+        """The sequence number of the first in the current series of vote requests, or 0 if the vote is not needed."""
+        self._state: VoteState = "open"
+        self._heard_at: Milliseconds | None = None
+        self._asks_since: Milliseconds | None = None
+        self.start_incarnation()
+
+    def start_incarnation(self) -> None:
+        """Discard the previous incarnation's vote and its agreement with the peer."""
+        self._sequence = self._answered = self._wanted_since = 0
+        self._state = "open"
+        self._asks_since = None
+        self.stance: int = COUNTS_ON_ARBITER if self.configured else NO_ARBITER
+        """The arbiter mode that heartbeats advertise."""
+        self._claimed_by: int | None = 0
+        """The first heartbeat that reported the arbiter as reachable again, or None if none has been sent."""
+        self._claim_heard = True
+        self._other: int | None = None
+
+    def is_silent(self, now: Milliseconds) -> bool:
+        """Return whether the arbiter's replies have timed out."""
+        since = max(self._asks_since or now, self._heard_at or Milliseconds(0))
+        return now - since > self._silent_after_ms
+
+    # the other node
+
+    def sent(self, sequence: int) -> None:
+        """Record that a heartbeat with the current arbiter mode was sent."""
+        if self.stance == COUNTS_ON_ARBITER and self._claimed_by is None:
+            self._claimed_by = sequence
+
+    def record_peer_mode(self, stance: int, answered: int) -> None:
+        """Record the peer's arbiter mode. `answered` is the last heartbeat that the peer acknowledged, or 0."""
+        self._other = stance
+        if self._claimed_by is not None and answered >= self._claimed_by:
+            self._claim_heard = True
+
+    @property
+    def agreed_stance(self) -> int:
+        """The arbiter mode in effect. WITHOUT_ARBITER applies until the peer has acknowledged its retraction."""
+        return self.stance if self._claim_heard else WITHOUT_ARBITER
+
+    @property
+    def is_dispensed_with(self) -> bool:
+        """Whether both nodes operate without the arbiter. A peer with no arbiter configured always does."""
+        mine = self.stance != COUNTS_ON_ARBITER or not self._claim_heard
+        return mine and self._other in (NO_ARBITER, WITHOUT_ARBITER)
+
+    def state(self) -> VoteState:
+        """Return the state of the vote, for a view that does not include the peer."""
+        if not self.configured or self._other == NO_ARBITER:
+            return "needless"
+        if self._state == "open" and self.is_dispensed_with:
+            return "needless"
+        return self._state
+
+    # the arbiter
+
+    def ask(
+        self,
+        me: Member,
+        voters: tuple[str, ...],
+        view: int,
+        together: int,
+        *,
+        wants: bool,
+        down: bool,
+        now: Milliseconds,
+    ) -> Ask:
+        """Return the next request to send to the arbiter."""
+        self._sequence += 1
+        if not wants:
+            self._wanted_since, self._state = 0, "open"
+        elif not self._wanted_since:
+            self._wanted_since = self._sequence
+        if self._asks_since is None:
+            self._asks_since = now
+        if not wants:
+            self._update_mode(now)
+        holds = self._state == "given"
+        return Ask(me, self._sequence, self._arbiter, voters, view, together, wants, holds, down)
+
+    def _update_mode(self, now: Milliseconds) -> None:
+        """Update the arbiter mode. Call this only while the peer is reachable, because it must learn of the change."""
+        if self.is_silent(now) and self.stance == COUNTS_ON_ARBITER:
+            self.stance = WITHOUT_ARBITER
+            self._claimed_by, self._claim_heard = None, False
+        elif not self.is_silent(now):
+            self.stance = COUNTS_ON_ARBITER
+
+    def answer(self, answer: ArbiterAnswer, me: str, now: Milliseconds) -> bool:
+        """Process the arbiter's reply. Return True if the arbiter has restarted and the request must be repeated."""
+        if answer.sender.generation < self._arbiter:
+            return False
+        if answer.sender.generation > self._arbiter:
+            self._arbiter = answer.sender.generation
+            return True
+        if answer.sequence <= self._answered:
+            return False
+        self._answered = answer.sequence
+        self._heard_at = now
+        if self._wanted_since and answer.sequence >= self._wanted_since:
+            self._state = self._judge(answer, me)
+        return False
+
+    def _judge(self, answer: ArbiterAnswer, me: str) -> VoteState:
+        if not answer.holder:
+            return "given" if self._state == "given" else "open"
+        if answer.holder == me:
+            return "given"
+        return "refused" if answer.heard else "kept"

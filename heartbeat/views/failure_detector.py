@@ -1,0 +1,234 @@
+"""The failure detector, which declares a peer lost exactly deadtime after its last heartbeat."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from heartbeat.messages import Member
+from heartbeat.packets import Heartbeat
+from heartbeat.timing import FEW_PEERS
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
+from ipc.timers import CancelTimer, SetTimer
+
+TIMER_PREFIX = "detector."
+
+DetectorEffect = SetTimer | CancelTimer | Note
+
+
+@dataclass(slots=True)
+class _Peer:
+    """The latest known incarnation of a peer. It is kept after a loss, so that old packets cannot revive the peer."""
+
+    heartbeat: Heartbeat
+    heard_at: Milliseconds
+    alive: bool = True
+    deaf_until: Milliseconds | None = None
+    """The time until which the peer's heartbeats are ignored because it failed in another way."""
+    circle: frozenset[Member] | None = None
+    """The cached result of `Detector.reachable_set`."""
+
+
+class Detector:
+    """Tracks the live peers: those that are not suspected and whose latest heartbeat is younger than deadtime."""
+
+    def __init__(self, deadtime_ms: int, warntime_ms: int) -> None:
+        self._deadtime_ms = deadtime_ms
+        self._warntime_ms = warntime_ms
+        self._peers: dict[str, _Peer] = {}
+        self._heard: dict[str, Heartbeat] = {}
+        self._lost: dict[str, tuple[Member, Milliseconds]] = {}
+        """The most recently lost incarnation of each peer, and the time of the loss."""
+        self._goodbyes: dict[str, Member] = {}
+        """The incarnation of each peer that most recently left cleanly."""
+        self._hears: tuple[Member, ...] = ()
+        self._circles: dict[frozenset[Member], frozenset[Member]] = {}
+
+    @property
+    def heard(self) -> Mapping[str, Heartbeat]:
+        """The latest heartbeat of each live peer, by name."""
+        return self._heard
+
+    @property
+    def hears(self) -> tuple[Member, ...]:
+        """The incarnations of the live peers, sorted by name."""
+        return self._hears
+
+    def reachable_set(self, name: str) -> frozenset[Member]:
+        """Return a peer together with the nodes that it receives from. Equal sets are shared, for fast comparison."""
+        peer = self._peers[name]
+        if peer.circle is None:
+            if len(self._circles) > len(self._peers):
+                self._circles.clear()
+            circle = frozenset((peer.heartbeat.sender, *peer.heartbeat.hears))
+            peer.circle = self._circles.setdefault(circle, circle)
+        return peer.circle
+
+    def retime(self, deadtime_ms: int, warntime_ms: int) -> list[DetectorEffect]:
+        """Apply new timeouts, including to peers that are already silent."""
+        self._deadtime_ms, self._warntime_ms = deadtime_ms, warntime_ms
+        return [self._timer(name, self._peers[name].heard_at) for name in self._heard]
+
+    def is_superseded(self, member: Member) -> bool:
+        """Return whether a later incarnation of the member's node has been seen."""
+        peer = self._peers.get(member.name)
+        return peer is not None and peer.heartbeat.sender.generation > member.generation
+
+    def all_understand(self, kind: int) -> bool:
+        """Return whether at least one peer has been seen and all seen peers support the given feature level."""
+        return bool(self._peers) and all(peer.heartbeat.understands >= kind for peer in self._peers.values())
+
+    def is_late(self, name: str, now: Milliseconds) -> bool:
+        """Return whether a peer has been silent for longer than warntime."""
+        peer = self._peers.get(name)
+        return peer is None or now - peer.heard_at > self._warntime_ms
+
+    def announced_leave(self, member: Member) -> bool:
+        """Return whether an incarnation announced that it is leaving, even if the node has since restarted."""
+        return self._goodbyes.get(member.name) == member
+
+    def lost_at(self, member: Member) -> Milliseconds | None:
+        """Return the time at which an incarnation was declared lost, or None."""
+        life, at = self._lost.get(member.name, (None, None))
+        return at if life == member else None
+
+    def last_heard_of(self, names: tuple[str, ...]) -> Milliseconds | None:
+        """Return the time of the latest heartbeat from any of the named peers, or None if there was none."""
+        return max((self._peers[name].heard_at for name in names if name in self._peers), default=None)
+
+    def receive(self, heartbeat: Heartbeat, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
+        """Process a heartbeat and return whether the peer's state changed, with the effects. Stale ones are ignored."""
+        name = heartbeat.sender.name
+        peer = self._peers.get(name)
+        if peer is None:
+            return True, self._appear(heartbeat, now)
+        known = peer.heartbeat
+        if heartbeat.sender.generation < known.sender.generation:
+            return False, []
+        if heartbeat.sender.generation > known.sender.generation:
+            return True, self._replace(peer, heartbeat, now)
+        if heartbeat.sequence <= known.sequence:
+            return False, []
+        if peer.deaf_until is not None:
+            if now < peer.deaf_until:
+                return False, []
+            peer.deaf_until = None
+        return self._renew(peer, heartbeat, now)
+
+    def _appear(self, heartbeat: Heartbeat, now: Milliseconds) -> list[DetectorEffect]:
+        self._peers[heartbeat.sender.name] = _Peer(heartbeat, now)
+        self._mark_alive(heartbeat)
+        return [self._timer(heartbeat.sender.name, now), _note_heard(heartbeat, "Receiving heartbeats from")]
+
+    def _replace(self, peer: _Peer, heartbeat: Heartbeat, now: Milliseconds) -> list[DetectorEffect]:
+        effects: list[DetectorEffect] = []
+        old = peer.heartbeat.sender
+        if peer.alive:
+            self._lost[old.name] = (old, now)
+            if not peer.heartbeat.is_goodbye:
+                text = f"{old.name} restarted or resumed before deadtime expired; treating it as lost until it rejoins"
+                effects.append(Note("warning", "peer.restarted", text, {"peer": old.name, "old": old.generation}))
+        return [*effects, *self._appear(heartbeat, now)]
+
+    def _renew(self, peer: _Peer, heartbeat: Heartbeat, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
+        effects: list[DetectorEffect] = []
+        silent_ms = now - peer.heard_at
+        changed = not _same_state(peer.heartbeat, heartbeat)
+        if changed and peer.heartbeat.hears != heartbeat.hears:
+            peer.circle = None
+        peer.heartbeat = heartbeat
+        peer.heard_at = now
+        if not peer.alive:
+            peer.alive = True
+            self._mark_alive(heartbeat)
+            return True, [
+                self._timer(heartbeat.sender.name, now),
+                _note_heard(heartbeat, "Receiving heartbeats again from"),
+            ]
+        self._hold(heartbeat)
+        if silent_ms > self._warntime_ms:
+            effects.append(
+                Note(
+                    "warning",
+                    "peer.late",
+                    f"Late heartbeat from {heartbeat.sender.name}: {silent_ms} ms since the previous one",
+                    {"peer": heartbeat.sender.name, "silent_ms": silent_ms},
+                )
+            )
+        return changed, effects
+
+    def expire(self, name: str, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
+        """Handle a peer's timer and return whether the peer is now lost, with the effects.
+
+        Resetting the timer on every heartbeat would dominate the CPU time in a large cluster. It is therefore
+        rescheduled only when it fires early. With many peers, all timers are rescheduled together to save wake-ups.
+        """
+        peer = self._peers.get(name)
+        if peer is None or not peer.alive:
+            return False, []
+        if now < peer.heard_at + self._deadtime_ms:
+            again = self._heard if len(self._heard) > 2 * FEW_PEERS else (name,)
+            return False, [self._timer(each, self._peers[each].heard_at) for each in again]
+        self._mark_lost(peer, now)
+        silent_ms = now - peer.heard_at
+        if peer.heartbeat.is_goodbye:
+            return True, [
+                Note(
+                    "info", "peer.gone", f"{name} has stopped sending heartbeats after leaving cleanly", {"peer": name}
+                )
+            ]
+        text = f"{name} is lost: no heartbeat received for {silent_ms} ms"
+        return True, [
+            Note("warning", "peer.lost", text, {"peer": name, "last_heard_at": peer.heard_at, "silent_ms": silent_ms})
+        ]
+
+    def suspect(self, member: Member, reason: str, now: Milliseconds) -> list[DetectorEffect]:
+        """Treat a live peer as lost for deadtime regardless of its heartbeats, for example after message loss."""
+        peer = self._peers.get(member.name)
+        if peer is None or not peer.alive or peer.heartbeat.sender != member:
+            return []
+        self._mark_lost(peer, now)
+        peer.deaf_until = Milliseconds(now + self._deadtime_ms)
+        text = f"{member.name} is treated as lost for {self._deadtime_ms} ms: {reason}"
+        return [
+            CancelTimer(TIMER_PREFIX + member.name),
+            Note("warning", "peer.suspected", text, {"peer": member.name}),
+        ]
+
+    def _mark_alive(self, heartbeat: Heartbeat) -> None:
+        self._hold(heartbeat)
+        if self._lost.get(heartbeat.sender.name, (None, 0))[0] == heartbeat.sender:
+            del self._lost[heartbeat.sender.name]
+        self._list_hears()
+
+    def _hold(self, heartbeat: Heartbeat) -> None:
+        self._heard[heartbeat.sender.name] = heartbeat
+        if heartbeat.is_goodbye:
+            self._goodbyes[heartbeat.sender.name] = heartbeat.sender
+
+    def _mark_lost(self, peer: _Peer, now: Milliseconds) -> None:
+        peer.alive = False
+        self._lost[peer.heartbeat.sender.name] = (peer.heartbeat.sender, now)
+        del self._heard[peer.heartbeat.sender.name]
+        self._list_hears()
+
+    def _list_hears(self) -> None:
+        self._hears = tuple(self._heard[name].sender for name in sorted(self._heard))
+
+    def _timer(self, name: str, heard_at: Milliseconds) -> SetTimer:
+        return SetTimer(TIMER_PREFIX + name, Milliseconds(heard_at + self._deadtime_ms))
+
+
+def _same_state(old: Heartbeat, new: Heartbeat) -> bool:
+    return (
+        old.view == new.view
+        and (old.hears is new.hears or old.hears == new.hears)
+        and old.status == new.status
+        and old.ready == new.ready
+        and old.controller == new.controller
+        and old.installed == new.installed
+    )
+
+
+def _note_heard(heartbeat: Heartbeat, verb: str) -> Note:
+    sender = heartbeat.sender
+    return Note("info", "peer.heard", f"{verb} {sender.name}", {"peer": sender.name, "generation": sender.generation})

@@ -1,0 +1,134 @@
+"""Build this node's heartbeats, and decide when a state change justifies sending one early."""
+
+import msgspec
+
+from heartbeat.events import SendDatagram
+from heartbeat.messages import Member, PeerState
+from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, NodeStatus, ViewId
+from heartbeat.timing import Timing
+from heartbeat.views import protocol_versions
+from ipc.time_units import Milliseconds
+from ipc.timers import SetTimer
+
+EARLY_TIMER = "heartbeat.early"
+
+
+class AdvertisedState(msgspec.Struct, frozen=True):
+    """The heartbeat fields whose change triggers an early heartbeat."""
+
+    status: NodeStatus
+    view: ViewId | None
+    view_size: int
+    installed: int
+    hears: tuple[Member, ...]
+    ready: bool
+    controller: PeerState
+    resets_after_ms: int = 0
+
+
+class HeartbeatExtras(msgspec.Struct, frozen=True):
+    """The heartbeat fields whose change does not trigger an early heartbeat."""
+
+    voted: int = 0
+    answers: tuple[int, ...] = ()
+    arbiter: int = 0
+    reaches: bool = False
+    quorate: bool = False
+
+
+class Announcer:
+    """Creates the consecutively numbered heartbeats of one incarnation, and rate-limits early ones."""
+
+    def __init__(self, me: Member, timing: Timing) -> None:
+        self._me = me
+        self.timing = timing
+        self._sequence = 0
+        self._said: AdvertisedState | None = None
+        self._news: AdvertisedState | None = None
+        self._is_urgent = False
+        """Whether the pending change in `_news` must be sent as soon as possible."""
+        self._lost_at: Milliseconds | None = None
+        """The time since which the pending change has included a lost peer."""
+        self._said_at = Milliseconds(0)
+        self._early_at = Milliseconds(0)
+
+    @property
+    def sequence(self) -> int:
+        """The sequence number of the latest heartbeat."""
+        return self._sequence
+
+    def is_due(
+        self, words: AdvertisedState, now: Milliseconds, *, is_adrift: bool = False, others: int = 0
+    ) -> SetTimer | bool:
+        """Return whether to send an early heartbeat now, or a timer for when the rate limit allows it.
+
+        The limit prevents a flood while many nodes start. `is_adrift` means that the view is broken and no replacement
+        is being voted on. `others` is the number of peers that the first view waits for.
+        """
+        if words == self._said:
+            return False
+        if self._said is None:
+            return True
+        if words != self._news:
+            self._news, self._is_urgent = words, self._cannot_wait(words, self._said, others)
+            is_loss = not set(self._said.hears) <= set(words.hears)
+            self._lost_at = (now if self._lost_at is None else self._lost_at) if is_loss else None
+        at = self._next_send_time(len(words.hears), is_adrift=is_adrift)
+        if now >= at:
+            return True
+        if at == self._early_at:
+            return False
+        self._early_at = at
+        return SetTimer(EARLY_TIMER, at)
+
+    def _next_send_time(self, peers: int, *, is_adrift: bool) -> Milliseconds:
+        soonest, latest = (self._said_at + self.timing.gap_ms(each) for each in (0, peers))
+        wait_ms = self.timing.loss_ms(peers)
+        if self._is_urgent or (self._lost_at is not None and not wait_ms):
+            return Milliseconds(soonest)
+        if self._lost_at is None:
+            return Milliseconds(latest)
+        return Milliseconds(max(soonest, self._lost_at + wait_ms, 0 if is_adrift else latest))
+
+    def _cannot_wait(self, words: AdvertisedState, said: AdvertisedState, others: int) -> bool:
+        """Return whether a state change is urgent.
+
+        Urgent changes are the loss of the view or the controller, the arrival of the last node needed for the first
+        view, and a new view that this node coordinates. That heartbeat substitutes for a lost `Install`.
+        """
+        if not words.installed and _is_complete(words, others) and not _is_complete(said, others):
+            return True
+        if words.view != said.view and (words.view is None or words.view.coordinator == self._me.name):
+            return True
+        return words.controller not in (said.controller, "up")
+
+    def next_heartbeat(self, words: AdvertisedState, aside: HeartbeatExtras, now: Milliseconds) -> SendDatagram:
+        """Return the effect that sends the next heartbeat to all nodes."""
+        self._said, self._news, self._lost_at = words, None, None
+        self._said_at = now
+        self._sequence += 1
+        heartbeat = Heartbeat(
+            sender=self._me,
+            sequence=self._sequence,
+            status=words.status,
+            view=words.view,
+            view_size=words.view_size,
+            installed=words.installed,
+            voted=aside.voted,
+            hears=words.hears,
+            ready=words.ready,
+            controller=words.controller,
+            understands=UNDERSTANDS_ENGINES,
+            resets_after_ms=words.resets_after_ms,
+            answers=aside.answers,
+            arbiter=aside.arbiter,
+            reaches=aside.reaches,
+            quorate=aside.quorate,
+            oldest=protocol_versions.OLDEST,
+            newest=protocol_versions.NEWEST,
+        )
+        return SendDatagram((), heartbeat)
+
+
+def _is_complete(words: AdvertisedState, others: int) -> bool:
+    return words.ready and len(words.hears) >= others

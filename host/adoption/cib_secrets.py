@@ -1,0 +1,93 @@
+"""Transfers the secret parameters that are stored outside the CIB between Pacemaker and Pacekeeper.
+
+Pacemaker's executor reads the first line of RESOURCE/NAME without trailing whitespace, provided that NAME.sign contains
+its MD5 sum. Source: cibsecret(8), tested with Pacemaker 2.1.5.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from hashlib import md5
+from pathlib import Path
+
+from cib.document import Document
+from host.joining.messages import File, Finding
+from ipc import exit_codes
+from ipc.access.secret_files import MARK
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from manage.common.atomic_files import write_atomically
+from manage.common.failure import Failure
+
+PACEMAKER_SECRETS = Path("/var/lib/pacemaker/lrm/secrets")
+_OURS = "secrets"
+_SIGN = ".sign"
+_BYTES_MAX = 1023
+Values = Mapping[str, bytes]
+"""Secret values, keyed by `RESOURCE/NAME`."""
+
+
+def read_pacemaker_secrets() -> Values:
+    """Read Pacemaker's secrets on this node in the same way as its executor. Raises Failure."""
+    return {name: _as_pacemaker_reads(content) for name, content in _read(PACEMAKER_SECRETS, _SIGN).items()}
+
+
+def read_own_secrets(directories: NodeDirectories) -> Values:
+    """Read Pacekeeper's secrets on this node in the same way as its executor. Raises Failure."""
+    return {name: content.removesuffix(b"\n") for name, content in _read(directories.state / _OURS, ".new").items()}
+
+
+def our_files(values: Values) -> list[File]:
+    """Convert secret values to the files in which Pacekeeper stores them."""
+    return [File("state", f"{_OURS}/{name}", value + b"\n", 0o600) for name, value in values.items()]
+
+
+def missing(document: Document, values: Values) -> Iterator[str]:
+    """Yield a warning for each secret parameter that has no value on this node."""
+    for primitive in document.root.iterfind("configuration/resources//primitive"):
+        for pair in primitive.iterfind(f"instance_attributes/nvpair[@value='{MARK}']"):
+            resource, name = primitive.get("id"), pair.get("name")
+            if f"{resource}/{name}" not in values:
+                yield (
+                    f"this node cannot run {resource}, because the secret parameter {name} is missing "
+                    f"from {PACEMAKER_SECRETS}. After migrating all nodes, run 'crm resource secret "
+                    f"{resource} set {name}'"
+                )
+
+
+def rollback_objections(values: Values) -> Iterator[Finding]:
+    """Yield an objection for each secret that Pacemaker would truncate or alter."""
+    for name, value in values.items():
+        if len(value) > _BYTES_MAX or _as_pacemaker_reads(value) != value:
+            yield Finding(
+                f"Pacemaker cannot read the secret {name}: it must be one line of at most {_BYTES_MAX} "
+                "bytes without trailing spaces",
+                f"change it first: run 'crm resource secret {name.replace('/', ' set ')}'",
+            )
+
+
+def write_pacemaker_secrets(values: Values) -> None:
+    """Write secrets to Pacemaker's directory on this node. Raises Failure."""
+    try:
+        for name, value in values.items():
+            path = PACEMAKER_SECRETS / name
+            for directory in (PACEMAKER_SECRETS, path.parent):
+                make_directory(directory, 0o700)
+            write_atomically(path, value + b"\n", 0o600)
+            sign = md5(value, usedforsecurity=False).hexdigest()
+            write_atomically(path.with_name(path.name + _SIGN), f"{sign}\n".encode(), 0o600)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
+
+
+def _as_pacemaker_reads(content: bytes) -> bytes:
+    return content.partition(b"\n")[0].rstrip()
+
+
+def _read(top: Path, but: str) -> dict[str, bytes]:
+    try:
+        resources = sorted(each for each in top.iterdir() if each.is_dir()) if top.exists() else []
+        paths = [path for resource in resources for path in sorted(resource.iterdir()) if path.suffix != but]
+        return {str(path.relative_to(top)): path.read_bytes() for path in paths if path.is_file()}
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None

@@ -1,0 +1,107 @@
+"""Queries and controls the classic Heartbeat on this machine through its own tools.
+
+Sources: heartbeat(8), cl_status(1) and Debian's systemd unit. Tested with version 3.0.6.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from pathlib import Path
+
+from heartbeat.systemd_unit import SYSTEMD
+from host.joining.node_service import run_program
+from ipc import exit_codes
+from manage.common.failure import Failure
+
+UNIT = "heartbeat"
+LOCAL, FOREIGN, ALL, CHANGING = "local", "foreign", "all", "transition"
+"""The results of `held` other than `none`. The node holds its own haresources lines, the other node's, or both."""
+_PID_FILE = Path("/run/heartbeat.pid")
+_STATUS = "/usr/bin/cl_status"
+_ENDS_S_MAX = 30.0
+_SETTLES_S_MAX = 900.0
+"""How long to wait for Heartbeat to acquire its services. It first waits for `initdead`, which can be long."""
+_POLL_S = 0.2
+
+
+def runs() -> bool:
+    """Return whether classic Heartbeat is running on this machine under systemd."""
+    return bool(_processes()) and _PID_FILE.exists() and SYSTEMD.is_dir()
+
+
+def held() -> str:
+    """Return which class of haresources lines this node holds. That class may be empty. Raises Failure."""
+    return run_program([_STATUS, "rscstatus"]).strip()
+
+
+def is_active(node: str) -> bool:
+    """Return whether Heartbeat reports a node as active."""
+    return _output_of(_STATUS, "nodestatus", node) == "active"
+
+
+def starts_at_boot() -> bool:
+    """Return whether Heartbeat's systemd unit is enabled."""
+    return _output_of("systemctl", "is-enabled", UNIT) == "enabled"
+
+
+def end(runs_services: bool) -> None:
+    """Terminate and disable Heartbeat without stopping its services. Raises Failure.
+
+    A normal stop would stop the services, so the main process is killed if there are any, and its children then exit.
+    No other Heartbeat node remains at that point to take the services over.
+    """
+    run_program(["systemctl", "disable", UNIT])
+    if runs_services:
+        run_program(["systemctl", "kill", "--signal=KILL", "--kill-who=main", UNIT])
+    else:
+        run_program(["systemctl", "stop", UNIT])
+    until = time.monotonic() + _ENDS_S_MAX
+    while _processes():
+        if time.monotonic() > until:
+            raise Failure(exit_codes.TIMEOUT, f"Heartbeat is still running after {_ENDS_S_MAX:.0f} s")
+        time.sleep(_POLL_S)
+
+
+def start(at_boot: bool) -> None:
+    """Start Heartbeat, and also enable it if `at_boot`. Raises Failure."""
+    if at_boot:
+        run_program(["systemctl", "enable", UNIT])
+    run_program(["systemctl", "start", UNIT])
+
+
+def wait_until_it_holds(wanted: str) -> None:
+    """Wait until a restarted Heartbeat has acquired the running services. Raises Failure on timeout."""
+    until = time.monotonic() + _SETTLES_S_MAX
+    while (now := _output_of(_STATUS, "rscstatus")) != wanted:
+        if time.monotonic() > until:
+            text = (
+                f"Heartbeat has not acquired its services after {_SETTLES_S_MAX:.0f} s: its resource "
+                f"status is '{now}' instead of '{wanted}'"
+            )
+            raise Failure(exit_codes.TIMEOUT, text, ("  Check the log file that /etc/ha.d/ha.cf specifies.",))
+        time.sleep(_POLL_S)
+
+
+def _output_of(*command: str) -> str:
+    return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
+
+
+def _processes() -> list[int]:
+    """Return the PIDs of classic Heartbeat.
+
+    Pacekeeper's processes do not match, because they are named after Python.
+    """
+    root, found = os.stat("/proc/self/root"), []
+    for entry in Path("/proc").iterdir():
+        try:
+            if (
+                entry.name.isdecimal()
+                and (entry / "comm").read_text(errors="replace").strip() == UNIT
+                and os.path.samestat(os.stat(entry / "root"), root)
+            ):
+                found.append(int(entry.name))
+        except OSError:
+            continue  # The process has exited.
+    return found

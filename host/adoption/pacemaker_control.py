@@ -1,0 +1,148 @@
+"""Queries and controls the Corosync and Pacemaker on this machine through their own tools."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import time
+from collections.abc import Iterable
+from pathlib import Path
+
+from cib.document import Document
+from cib.values.scalars import is_false
+from host.adoption import pacemaker_maintenance
+from host.adoption.preflight import Sbd
+from host.joining.node_service import run_program
+from ipc import exit_codes
+from manage.common.failure import Failure
+from stonith.sbd import SETTINGS, read_settings
+
+PROGRAMS = Path("/usr/sbin")
+ASIDE = ".distrib"
+"""The suffix of a Pacemaker program that dpkg has diverted in favour of Pacekeeper's."""
+UNITS = ("pacemaker", "corosync")
+"""The systemd units, in the order in which they are stopped."""
+RUNS_S_MAX = 120.0
+_POLL_S = 0.5
+_CONFIGURATION = "crm_config"
+
+
+def read_cib() -> Document:
+    """Return Pacemaker's CIB, including the status. Raises Failure."""
+    return Document.from_bytes(_tool("cibadmin", "--query").encode(), "Pacemaker's CIB")
+
+
+def corosync_runtime() -> str:
+    """Return Corosync's runtime keys as corosync-cmapctl prints them. Raises Failure."""
+    return _tool("corosync-cmapctl", "runtime")
+
+
+def replace_configuration(document: Document) -> None:
+    """Replace Pacemaker's configuration. Raises Failure."""
+    section = document.section("configuration")
+    assert section is not None
+    _tool("cibadmin", "--replace", "--scope", "configuration", "--xml-pipe", given=document.to_bytes().decode())
+
+
+def merge_status(status: bytes) -> None:
+    """Merge an XML fragment into Pacemaker's status section, unless it is empty. Raises Failure."""
+    if status:
+        _tool("cibadmin", "--modify", "--scope", "status", "--xml-pipe", given=status.decode())
+
+
+def set_option(name: str, value: str) -> None:
+    """Set a cluster option in Pacemaker. Raises Failure."""
+    _tool("crm_attribute", "--type", _CONFIGURATION, "--name", name, "--update", value)
+
+
+def delete_option(name: str) -> None:
+    """Delete a cluster option in Pacemaker. Raises Failure."""
+    _tool("crm_attribute", "--type", _CONFIGURATION, "--name", name, "--delete")
+
+
+def set_transient_attribute(name: str, value: str) -> None:
+    """Set a transient attribute of this node in Pacemaker. Raises Failure."""
+    _tool("attrd_updater", "--name", name, "--update", value)
+
+
+def wait_until_idle() -> None:
+    """Wait until Pacemaker has no pending actions. Raises Failure."""
+    _tool("crm_resource", "--wait")
+
+
+def mark(document: Document) -> None:
+    """Put every node in maintenance, so that Pacemaker starts nothing even if maintenance mode ends. Raises Failure."""
+    _tool(
+        "cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=pacemaker_maintenance.marking(document).decode()
+    )
+
+
+def unmark() -> None:
+    """Remove the node maintenance attributes that `mark` set. Raises Failure."""
+    if pacemaker_maintenance.are_in(read_cib()):
+        _tool("cibadmin", "--delete-all", "--force", "--xpath", pacemaker_maintenance.ALL)
+
+
+def sbd() -> Sbd | None:
+    """Return the configuration of the local sbd, or None if it is not running."""
+    if _systemctl("is-active", "--quiet", "sbd").returncode:
+        return None
+    titles = subprocess.run(["pgrep", "-ax", "sbd"], capture_output=True, text=True, check=False).stdout
+    try:
+        return read_sbd(titles, Path(SETTINGS).read_text("utf-8", "replace"))
+    except OSError:
+        return read_sbd(titles, "")
+
+
+def read_sbd(titles: str, settings: str) -> Sbd:
+    """Determine sbd's configuration from its process titles and its settings file. Source: sbd(8)."""
+    values = read_settings(settings)
+    has_option = any(re.match(r"-[a-zA-Z]*[Pc]", word) for word in values.get("SBD_OPTS", "").split())
+    will = has_option or not is_false(values.get("SBD_PACEMAKER"))
+    return Sbd("watcher: /" in titles, will or "watcher: Pacemaker" in titles or "watcher: Cluster" in titles)
+
+
+def enabled() -> tuple[str, ...]:
+    """Return which of the pacemaker and corosync units are enabled."""
+    return tuple(unit for unit in UNITS if _systemctl("is-enabled", "--quiet", unit).returncode == 0)
+
+
+def stop(*, keeps_corosync: bool = False) -> None:
+    """Disable Pacemaker and Corosync, stop Pacemaker, and stop Corosync unless `keeps_corosync`.
+
+    In maintenance mode, the services keep running. Raises Failure.
+    """
+    run_program(["systemctl", "disable", *UNITS])
+    for unit in UNITS[:1] if keeps_corosync else UNITS:
+        run_program(["systemctl", "stop", unit])
+
+
+def start(starting_at_boot: Iterable[str]) -> None:
+    """Enable the given units, start Corosync and Pacemaker, and wait for a DC. Raises Failure."""
+    if units := [*starting_at_boot]:
+        run_program(["systemctl", "enable", *units])
+    run_program(["systemctl", "start", *reversed(UNITS)])
+    until = time.monotonic() + RUNS_S_MAX
+    while not _has_coordinator():
+        if time.monotonic() > until:
+            raise Failure(
+                exit_codes.TIMEOUT, f"Pacemaker was started but has not elected a DC after {RUNS_S_MAX:.0f} s"
+            )
+        time.sleep(_POLL_S)
+
+
+def _has_coordinator() -> bool:
+    try:
+        root = read_cib().root
+    except Failure:
+        return False  # Pacemaker is still starting.
+    return root.get("dc-uuid", "") not in ("", "0") and bool(root.findall("status/node_state[@crmd='online']"))
+
+
+def _tool(name: str, *arguments: str, given: str = "") -> str:
+    aside = PROGRAMS / f"{name}{ASIDE}"
+    return run_program([str(aside if aside.exists() else PROGRAMS / name), *arguments], given)
+
+
+def _systemctl(*arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["systemctl", *arguments], capture_output=True, text=True, check=False)

@@ -1,0 +1,186 @@
+"""Transfers systemd customisations from the previous cluster manager's units to Pacekeeper's unit.
+
+Administrators add dependencies, environment variables and limits to `pacemaker.service`, and their services rely on
+them. Sources: systemd.unit(5), systemd.exec(5).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec import Struct
+
+from cib.document import Document
+from ipc import exit_codes
+from ipc.files.permissions import make_directory
+from lrmd.classes.agent_class import read_text
+from lrmd.classes.lsb import LsbClass
+from lrmd.classes.systemd import unit_name
+from lrmd.systemd import drop_in
+from manage.agents.metadata import units
+from manage.agents.systemd_dependencies import UnitDependencies, settings_in
+from manage.common.atomic_files import write_atomically
+from manage.common.failure import Failure
+
+CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
+ENVIRONMENTS = (Path("/etc/default/pacemaker"), Path("/etc/sysconfig/pacemaker"))
+_PACEMAKER = "pacemaker.service"
+_OF_PACEMAKER = ("corosync.service", _PACEMAKER)
+_HEAD = "# Written by 'crm cluster adopt' from the previous cluster manager's units; '--back' removes it.\n"
+_OURS = "# Written by 'pacekeeper"
+_OF_INSTALLATION = "pacekeeper.conf"
+"""The drop-in that prevents Pacemaker from starting on a Pacekeeper node."""
+_DEPENDENCIES = ("After", "Before", "Wants", "Requires", "Requisite", "BindsTo")
+_OF_UNIT = re.compile(r"RequiresMountsFor|(Condition|Assert)\w+")
+_OF_SERVICE = re.compile(r"Environment|EnvironmentFile|ExecStartPre|Limit[A-Z]+")
+_WITHOUT_EFFECT = ("Description", "Documentation")
+_OF_MANAGERS = re.compile(r"\b(corosync|pacemaker|heartbeat|sbd|pcsd)", re.IGNORECASE)
+_VARIABLE = re.compile(r"^\s*(?:export\s+)?(\w+)=", re.MULTILINE)
+_ASSIGNMENT = re.compile(r"""(?:^|\s)["']?(\w+)=""")
+_ITS_OWN = ("PCMK_", "VALGRIND")
+_KEEP = "PACEKEEPER_KEEP"
+"""Lists the environment variables that are passed to agents. `heartbeat start` drops all others."""
+
+
+class UnitSettings(Struct, frozen=True):
+    """The settings to add to `heartbeat.service`. `left` has a warning for each setting that is not transferred."""
+
+    unit: tuple[str, ...] = ()
+    service: tuple[str, ...] = ()
+    left: tuple[str, ...] = ()
+
+    def lines(self) -> list[str]:
+        """Return all settings that are transferred."""
+        return [*self.unit, *self.service]
+
+
+def read_pacemaker_settings(cib: Document) -> UnitSettings:
+    """Collect the settings for Corosync and Pacemaker from drop-ins, other units and environment files."""
+    starters, resources = UnitDependencies(units()), _units_of(cib)
+    unit: list[str] = []
+    service: list[str] = []
+    left: list[str] = []
+    for name in _OF_PACEMAKER:
+        if (own := units().file(name)) is not None and own.is_relative_to("/etc"):
+            left.append(
+                f"{own} will no longer be used. Add any settings that you still need with 'systemctl edit heartbeat'"
+            )
+        for path, key, value in _in_drop_ins(starters, name):
+            if key in _DEPENDENCIES:
+                unit += _dependencies(key, value.split(), resources)
+            elif _OF_UNIT.fullmatch(key) and value:
+                unit.append(f"{key}={value}")
+            elif _OF_SERVICE.fullmatch(key) and name == _PACEMAKER and value and _is_transferable(key, value):
+                service.append(f"{key}={value}")
+            elif key not in _WITHOUT_EFFECT and value:
+                left.append(
+                    f"{path}: {key}= is not migrated. If you still need it, add it with 'systemctl edit heartbeat'"
+                )
+        unit += _dependencies("After", starters.ordered_before(name), resources)
+        for place, linked in starters.linked_to(name):
+            unit += _dependencies(place.capitalize(), [linked], resources)
+    for path in ENVIRONMENTS:
+        variables = [name for name in _VARIABLE.findall(read_text(path)) if not name.startswith("VALGRIND")]
+        if its_own := [name for name in variables if name.startswith("PCMK_")]:
+            left.append(f"{path}: Pacekeeper ignores these Pacemaker settings: {', '.join(its_own)}")
+        if len(its_own) < len(variables):
+            service.append(f"EnvironmentFile=-{path}")
+    if names := sorted({name for line in service for name in _variables(line) if not name.startswith(_ITS_OWN)}):
+        service.append(f'Environment="{_KEEP}={" ".join(names)}"')
+    return UnitSettings(tuple(dict.fromkeys(unit)), tuple(service), tuple(left))
+
+
+def read_heartbeat_settings(cib: Document) -> UnitSettings:
+    """Collect the dependencies of classic Heartbeat's unit.
+
+    Its drop-ins still apply, since the unit name is the same.
+    """
+    own = units().file(drop_in.BEFORE)
+    names = [word for key, value in settings_in(own) if key == "After" for word in value.split()] if own else []
+    return UnitSettings(
+        tuple(_dependencies("After", [each for each in names if each.endswith(".service")], _units_of(cib)))
+    )
+
+
+def write_drop_in(settings: UnitSettings) -> None:
+    """Write the settings to a drop-in, which takes effect at the next daemon-reload. Raises Failure."""
+    if not settings.lines():
+        remove_drop_in()
+        return
+    text = "\n".join([f"{_HEAD}[Unit]", *settings.unit, "", "[Service]", *settings.service, ""])
+    try:
+        make_directory(CARRIED.parent, 0o755)
+        write_atomically(CARRIED, text.encode(), 0o644)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {CARRIED}: {error.strerror}") from None
+
+
+def remove_drop_in() -> None:
+    """Remove the drop-in with the transferred settings."""
+    with suppress(OSError):  # The file is missing, or the directory contains other files.
+        CARRIED.unlink()
+        CARRIED.parent.rmdir()
+
+
+def release_resource_units(to_pacemaker: Document | None = None) -> None:
+    """Remove Pacekeeper's drop-ins from resource units, or convert them for the systemd resources in `to_pacemaker`.
+
+    A unit that remained ordered before a manager that does not know it could not be stopped during that manager's
+    shutdown. Raises Failure.
+    """
+    theirs = set(_units_of(to_pacemaker, as_units=True)) if to_pacemaker is not None else set()
+    try:
+        for unit in drop_in.units():
+            drop_in.record_units(unit, ())
+            if unit in theirs and drop_in.is_there(unit):
+                drop_in.provide(unit, before=_PACEMAKER)
+            else:
+                drop_in.remove(unit)
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot change {error.filename}: {error.strerror}") from None
+
+
+def _in_drop_ins(starters: UnitDependencies, unit: str) -> Iterator[tuple[Path, str, str]]:
+    for path in starters.drop_ins(unit):
+        if path.name != _OF_INSTALLATION and not read_text(path).startswith(_OURS):
+            yield from ((path, key, value) for key, value in settings_in(path))
+
+
+def _variables(line: str) -> list[str]:
+    """Return the names of the environment variables that a unit file line sets."""
+    key, _, value = line.partition("=")
+    if key == "EnvironmentFile":
+        return _VARIABLE.findall(read_text(Path(value.removeprefix("-"))))
+    return _ASSIGNMENT.findall(value) if key == "Environment" else []
+
+
+def _is_transferable(key: str, value: str) -> bool:
+    """Return whether a setting can be transferred.
+
+    An ExecStartPre that queries the old cluster would block the start.
+    """
+    return key != "ExecStartPre" or not (_OF_MANAGERS.search(value) or re.search(r"\b(pcs|crm\w*)\b", value))
+
+
+def _dependencies(key: str, names: Iterable[str], resources: Sequence[str]) -> list[str]:
+    """Return dependency lines, omitting cluster managers and the units that the cluster runs.
+
+    A dependency on a cluster resource would deadlock the node's shutdown.
+    """
+    wanted = [name for name in names if name not in resources and not _OF_MANAGERS.match(name)]
+    return [f"{key}={name}" for name in wanted if not drop_in.is_there(name)]
+
+
+def _units_of(cib: Document, *, as_units: bool = False) -> list[str]:
+    """Return the systemd units that correspond to resources. With `as_units`, omit resources that use init scripts."""
+    starters, scripts = UnitDependencies(units()), LsbClass({}, {})
+    found = []
+    for agent in cib.root.iter("primitive", "template"):
+        standard, kind = agent.get("class"), agent.get("type", "")
+        is_unit = standard == "systemd" or (standard == "service" and not scripts.has(kind))
+        if is_unit or (not as_units and standard in ("service", "lsb", "heartbeat")):
+            found += [unit_name(kind), starters.canonical_name(kind)]
+    return found

@@ -1,0 +1,73 @@
+"""Selects and adapts the Corosync files in a backup, without I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from pathlib import PurePosixPath
+
+from msgspec import Struct
+
+from heartbeat.addresses import parsed
+from heartbeat.config.corosync_conf import BadConf, decoded, encoded, parse, with_entry
+from host.corosync import node_list
+from host.joining.messages import Finding, Machine
+from ipc import exit_codes
+from ipc.system.linux_distribution import DEBIAN, FEDORA
+from manage.common.failure import Failure
+
+CONF = PurePosixPath("/etc/corosync/corosync.conf")
+DIRECTORIES = (CONF.with_name("qdevice"), CONF.with_name("uidgid.d"))
+"""The certificates for a quorum device are the same on all nodes."""
+PACKAGED = {"/usr/sbin/corosync": "corosync"}
+_SETTINGS = (
+    *(f"{family.settings}/{name}" for family in (DEBIAN, FEDORA) for name in ("corosync", "corosync-qdevice")),
+    "/etc/dlm/dlm.conf",
+)
+
+
+class Ring(Struct, frozen=True):
+    """The files and node addresses of a Corosync configuration."""
+
+    files: tuple[PurePosixPath, ...]
+    """The files to save, even if a package owns them. Some may not exist."""
+    addresses: dict[str, tuple[str, ...]]
+    """The addresses of each node, keyed by node name."""
+
+
+def read(data: bytes, source: object = CONF) -> Ring:
+    """Parse corosync.conf. Raises Failure if it is invalid or has no node list."""
+    try:
+        root = parse(decoded(data))
+        addresses = {node.name: tuple(node.addresses.values()) for node in node_list.listed(root)}
+        if not addresses:
+            raise BadConf("the file is missing or has no nodelist")
+    except BadConf as error:
+        raise Failure(exit_codes.CONFIG, error.at(source)) from None
+    key = PurePosixPath(root.get("totem.keyfile") or CONF.with_name("authkey"))
+    files = (CONF, key, *map(PurePosixPath, _SETTINGS))
+    return Ring(tuple(path for path in files if path.root == "/" and ".." not in path.parts), addresses)
+
+
+def with_moved(data: bytes, moved: Mapping[str, str]) -> bytes:
+    """Return a valid corosync.conf with its node addresses replaced according to `moved`. Raises Failure."""
+    text = decoded(data)
+    root = parse(text)
+    sections = dict(zip((node.name for node in node_list.listed(root)), root.below("nodelist.node"), strict=True))
+    for old, new in moved.items():  # Search the original file, since two nodes may have swapped addresses.
+        if (holder := node_list.holder_of(root, old)) is None:
+            raise Failure(exit_codes.USAGE, f"the saved {CONF.name} has no node with the address {old}")
+        text = with_entry(text, sections[holder[0].name], f"ring{holder[1]}_addr", new)
+    return encoded(text)
+
+
+def about_addresses(ring: Ring, here: Machine) -> Iterator[Finding]:
+    """Report the node's configured addresses that this machine lacks. Corosync identifies the local node by them."""
+    own = {parsed(each.address) for each in here.interfaces}
+    for address in ring.addresses.get(here.name, ()):
+        if parsed(address) not in (None, *own):
+            text = f"the backup gives {here.name} the address {address}, which this machine does not have"
+            yield Finding(
+                text,
+                f"configure that address, or add {address}=NEW to the restore command on all machines, where "
+                "NEW is the new address",
+            )

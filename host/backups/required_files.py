@@ -1,0 +1,111 @@
+"""Lists the files outside the cluster's own directories that a configuration depends on, without I/O.
+
+A backup reads these paths, and a restore refuses to write to any others.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import PurePosixPath
+
+from cib.configuration import ConfiguredResource, resources
+from cib.document import Document
+from host.install.system_files import CONSOLE_OPTIONS
+from host.install.unit_stop_hooks import ON_COROSYNC
+from ipc.system.linux_distribution import DEBIAN, FEDORA
+from lrmd.agent_environment import DEFAULT_OCF_ROOT
+
+SETTINGS = (
+    PurePosixPath(CONSOLE_OPTIONS),
+    *(PurePosixPath(family.settings, name) for family in (DEBIAN, FEDORA) for name in ("heartbeat", "sbd")),
+)
+"""Settings files that administrators edit. They are saved even if a package owns them."""
+_UNITS = PurePosixPath("/etc/systemd/system")
+_DROP_INS = (_UNITS / "heartbeat.service.d", _UNITS / "resource-agents-deps.target.d", _UNITS / "sbd.service.d")
+PLACED = (_UNITS / "heartbeat.service.d/pacemaker.conf", _UNITS / ON_COROSYNC)
+"""Drop-ins that are installed only once the machine is a node. Restoring them earlier would start Pacemaker."""
+_FILES_OF_DEVICES = ("identity_file", "password_script", "passwd_script")
+"""The common fence agent parameters that name a file."""
+_KEEPALIVED = PurePosixPath("/etc/keepalived")
+"""The directory in which a keepalived import creates notify wrappers. Each has a sudoers file of the same name."""
+_PATH = re.compile(r"(?<![\w/.:$}-])/[\w/.+@-]+")
+_NOT_LASTING = ("run", "var", "tmp", "dev", "proc", "sys")
+
+
+def programs(document: Document) -> list[PurePosixPath]:
+    """Return the possible paths of agents, units, alert scripts and fencing credentials. Some may not exist."""
+    found = [path for resource in resources(document) for path in _resource_files(resource)]
+    found += [
+        *_alerts(document),
+        *files_with_references(document),
+        *referenced_paths(_values(document, "track", "script")),
+    ]
+    for alert in (path for path in _alerts(document) if path.parent == _KEEPALIVED):
+        found += [PurePosixPath("/etc/sudoers.d", alert.name.replace(".", "_")), PurePosixPath("/usr/bin/sudo")]
+    found += [PurePosixPath("/usr/sbin/keepalived")] * bool(_values(document, "ipvs", "config"))
+    return _plain(found)
+
+
+def files_with_references(document: Document) -> list[PurePosixPath]:
+    """Return the IPVS configurations and notify wrappers, which may refer to further scripts and certificates."""
+    found = [PurePosixPath(path) for path in _values(document, "ipvs", "config")]
+    return _plain([*found, *(path for path in _alerts(document) if path.parent == _KEEPALIVED)])
+
+
+def referenced_paths(texts: Iterable[str]) -> list[PurePosixPath]:
+    """Return the absolute paths that the texts mention, except those in directories for runtime data. keepalived.conf
+    is always excluded.
+
+    If it were restored, the system's keepalived would claim the virtual IPs at the next boot.
+    """
+    lines = (line for text in texts for line in text.splitlines() if not re.match(r"(@\S+)?\s*(#|path\s)", line))
+    paths = _plain([PurePosixPath(path) for line in lines for path in _PATH.findall(line)])
+    return [path for path in paths if path.name != "keepalived.conf" and "".join(path.parts[1:2]) not in _NOT_LASTING]
+
+
+def _alerts(document: Document) -> list[PurePosixPath]:
+    return [PurePosixPath(alert.get("path", "")) for alert in document.root.iterfind("configuration/alerts/alert")]
+
+
+def _values(document: Document, agent: str, parameter: str) -> list[str]:
+    """Return all configured values of a parameter of an ocf:pacekeeper agent."""
+    path = f".//primitive[@provider='pacekeeper'][@type='{agent}']/instance_attributes/nvpair[@name='{parameter}']"
+    return [pair.get("value", "") for pair in document.root.iterfind(path)]
+
+
+def directories(document: Document) -> list[PurePosixPath]:
+    """Return the directories that hold supporting files: OCF provider directories and systemd drop-ins."""
+    found = [*_DROP_INS]
+    for resource in resources(document):
+        if resource.standard == "ocf":
+            found.append(PurePosixPath(f"{DEFAULT_OCF_ROOT}/resource.d/{resource.provider}"))
+        elif resource.standard != "stonith":
+            found += [_UNITS / f"{unit}.d" for unit in _units(resource.type)]
+    return _plain(found)
+
+
+def _resource_files(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
+    if resource.standard == "ocf":
+        yield PurePosixPath(f"{DEFAULT_OCF_ROOT}/resource.d/{resource.provider}/{resource.type}")
+    elif resource.standard == "stonith":
+        yield PurePosixPath(f"/usr/sbin/{resource.type}")
+        yield from (PurePosixPath(resource.parameters.get(name, "")) for name in _FILES_OF_DEVICES)
+    else:
+        if resource.standard != "systemd":
+            yield PurePosixPath(f"/etc/init.d/{resource.type}")
+        for unit in _units(resource.type):
+            yield from (PurePosixPath(f"{_UNITS}/{unit}"), PurePosixPath(f"/lib/systemd/system/{unit}"))
+
+
+def _units(name: str) -> list[str]:
+    """Return the file names of a systemd unit and, for an instance, of its template. Source: systemd.unit(5)."""
+    stem, _, kind = name.rpartition(".")
+    if kind not in ("service", "socket", "mount", "timer", "path", "target"):
+        stem, kind = name, "service"
+    template, is_instance, _ = stem.partition("@")
+    return [f"{stem}.{kind}", *([f"{template}@.{kind}"] if is_instance else [])]
+
+
+def _plain(paths: list[PurePosixPath]) -> list[PurePosixPath]:
+    return [path for path in dict.fromkeys(paths) if path.root == "/" and ".." not in path.parts]

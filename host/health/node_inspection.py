@@ -1,0 +1,346 @@
+"""Inspects each node for problems that monitor operations cannot detect.
+
+These are resource units that start at boot, manually started copies of services, duplicate IP addresses, failing disks
+and wrong entries in /etc/hosts. They are only reported, never corrected. An agent is run only if a cheap check has
+found a sign of its service.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
+from ipaddress import ip_address
+from pathlib import Path
+
+import msgspec
+
+from cib.configuration import MachineAddress, remote_nodes
+from cib.document import Document
+from crmd.client import ClientError
+from host.health.remote_ports import about_port
+from host.health.service_disks import CIB_DISK_FULL, about_cluster_disks, about_disks
+from host.install.system_files import REMOTE
+from host.joining.join_checks import about_resolving
+from ipc.access.secret_masking import MASK
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.safe_decoding import from_json
+from lrmd.execution_outcome import printable
+from lrmd.messages import Operation
+from manage.actions.node_commands import PARALLEL_NODES_MAX
+from manage.actions.node_inspection import inspect_node
+from manage.actions.remote_node_requests import joined_machines
+from manage.agents.agent_process import run_agent_locally
+from manage.agents.manual_operations import operation_on
+from manage.agents.metadata import read_metadata
+from manage.backend import Backend
+from manage.common.remedy import advise
+from manage.configuration.systemd_units_check import check_units, units_of
+from manage.history.source import log_of
+from manage.status.finding import RISK, UNSEEN, WRONG, Finding
+from manage.status.stopped_resources import listed
+from ocf.agent import Exit
+from ocf.lib import arp
+from ocf.lib.netlink import Kernel
+from pengine.constants import CLONE, PRIMITIVE, STOPPED
+from pengine.explain.service_availability import ADDRESSES
+from pengine.local_timezone import process_zone
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.nodes import find_node, is_connecting
+
+MONITORS_MAX = 8
+MONITOR_MS_MAX = 10_000
+_AZURE_NETWORK = "12:34:56:78:9a:bc"
+"""The MAC address with which Azure's network answers every ARP request."""
+_ARP_MS = 300
+_ON = "on {}: "
+_PID_FILES = ("pid", "pidfile", "pid_file", "state")
+_PROGRAMS = ("binfile", "binary", "httpd")
+_HOSTS = Path("/etc/hosts")
+_ACTIVE_UNITS = "/run/systemd/units/invocation:"
+
+
+class Observation(msgspec.Struct, frozen=True):
+    """One result of inspecting a node. `{}` in the finding's text is replaced by all nodes with the same finding."""
+
+    finding: Finding | None = None
+    names: dict[str, str] = {}
+    """The address that the node's /etc/hosts gives for each other node."""
+    own: tuple[str, ...] = ()
+    """The addresses that the node has."""
+
+
+def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Finding]:
+    """Inspect all members, and all connected remote and guest nodes. Identical findings are merged.
+
+    A problem that is already in `told` is left out.
+    """
+    document = backend.parsed()
+    members = backend.client().state().members
+    online = {node.name for node in _cluster(document).nodes if node.online and not is_connecting(node)}
+    names = [*members, *(each.name for each in joined_machines(document) if each.name in online)]
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
+        sights = dict(zip(names, pool.map(partial(_ask, document), names), strict=True))
+    merged: dict[bytes, tuple[Finding, list[str]]] = {}
+    for name, seen in sights.items():
+        for finding in (sight.finding for sight in seen if sight.finding is not None):
+            checked = finding if name in members else from_machine(finding, name)
+            if not _is_reported(checked, name, told):
+                merged.setdefault(msgspec.json.encode(checked), (checked, []))[1].append(name)
+    return [
+        *(_with_nodes(*each) for each in merged.values()),
+        *_wrong_hosts_entries({name: sights[name] for name in members}),
+    ]
+
+
+def _is_reported(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
+    if finding.code == CIB_DISK_FULL:
+        return any((each.code, each.node) == ("machines.disk", node) for each in told)
+    return "report" in finding.facts and any(finding.facts == each.facts for each in told)
+
+
+def from_machine(finding: Finding, node: str) -> Finding:
+    """Restrict a finding of a remote or guest node, which must not suggest a command to run on a member."""
+    way = finding.remedy
+    if way is not None:
+        command = map(printable, (way.action, *way.arguments)) if way.on == node else ()
+        way = advise(printable(way.instruction), *command, on=node, risk=printable(way.risk))
+    return Finding.of(
+        finding.level if finding.level in (WRONG, RISK) else UNSEEN,
+        f"surroundings.{printable(finding.code).partition('.')[2]}",
+        printable(finding.summary if "{}" in finding.summary else _ON + finding.summary),
+        printable(finding.cause),
+        remedy=way,
+        resources=finding.resources,
+    )
+
+
+def _with_nodes(finding: Finding, nodes: list[str]) -> Finding:
+    """Insert the names of the nodes. The finding of a released version has neither a code nor a summary."""
+    text, summary = (each.replace("{}", listed(nodes), 1) for each in (finding.text, finding.summary or finding.text))
+    code, facts = finding.code or "surroundings.other", {**finding.facts, "nodes": tuple(nodes)}
+    return msgspec.structs.replace(finding, text=text, summary=summary, code=code, facts=facts)
+
+
+def _ask(document: Document, node: str) -> list[Observation]:
+    try:
+        output = inspect_node(document, node)
+    except ClientError as error:
+        return [_not_checked(error.text)]
+    seen = []
+    for line in output.out.splitlines():
+        with suppress(msgspec.MsgspecError):
+            seen.append(from_json(line, Observation))
+    why = (output.err.decode(errors="replace").strip().splitlines() or ["timed out"])[-1]
+    return [*seen, _not_checked(why)] if output.code else seen
+
+
+def _not_checked(why: str) -> Observation:
+    summary = "the check of units, addresses and disks on {} did not complete"
+    return Observation(Finding.of(UNSEEN, "surroundings.not-run", summary, why))
+
+
+def _wrong_hosts_entries(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
+    own = {member: addresses for member, seen in sights.items() for sight in seen if (addresses := sight.own)}
+    for member, seen in sights.items():
+        for name, address in (each for sight in seen for each in sight.names.items()):
+            for found in about_resolving(member, name, [address], own.get(name, ())):
+                way = advise(f"Correct the address of {name} in /etc/hosts on {member}")
+                yield Finding.of(
+                    RISK, "surroundings.hosts-file", found.text, remedy=way, facts={"id": name, "nodes": (member,)}
+                )
+
+
+def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
+    """Inspect the local node, whose name is `name`. Checks that may hang run last. `read` returns the current CIB."""
+    document = Document.from_bytes(read(), "the CIB")
+    cluster = _cluster(document)
+    node = find_node(cluster, name, name)
+    if node is None:
+        return
+    with Kernel() as kernel:
+        others = [each.name for each in cluster.nodes if each is not node]
+        own = tuple(kernel.own_addresses())
+        yield Observation(names=_in_hosts(others), own=own)
+        for report in check_units(document.root):
+            if report.code == "agent.enabled":
+                summary, facts = _ON + report.at(0).sentence(), {"report": report.code, "id": report.id}
+                yield Observation(Finding.of(RISK, "surroundings.unit-enabled", summary, facts=facts))
+        primitives = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE and _is_watched(each)]
+        probes = [(each, operation_on(cluster, each, "monitor", node)) for each in primitives]
+        single = [(each, probe) for each, probe in probes if each.top().kind < CLONE]
+        stations = [
+            station for each, probe in single if node in each.found.running_on for station in _station(kernel, probe)
+        ]
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX * 4) as pool:
+        ports = pool.map(
+            lambda each: about_port(*each), () if node.is_remote_kind else _disconnected(document, cluster)
+        )
+        yield from map(Observation, filter(None, pool.map(lambda each: _used_elsewhere(*each), stations)))
+        yield from map(Observation, filter(None, ports))
+    yield from map(Observation, _disabled_at_boot(node))
+    # A remote node reads masked parameters, with which an agent must not log in to a service.
+    absent = [
+        probe for each, probe in single if node not in each.found.running_on and MASK not in probe.parameters.values()
+    ]
+    yield from map(Observation, _unmanaged_copies(absent, own, read, node))
+    failed = {each.resource_id for each in cluster.failed_operations}
+    here = [probe for each, probe in probes if node in each.found.running_on or each.base_id in failed]
+    yield from map(Observation, about_disks(here))
+    directories = NodeDirectories.from_environment()
+    yield from map(Observation, about_cluster_disks(directories.cib, log_of(directories).parent))
+
+
+def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, MachineAddress]]:
+    """Yield the remote and guest nodes whose connection has failed, hangs, or was closed by the node."""
+    failed = {each.resource_id for each in cluster.failed_operations}
+    for name, configured in remote_nodes(document).items():
+        node = find_node(cluster, name, name)
+        if node is None or node.connection is None or node.connection.settings.target_role == STOPPED:
+            continue
+        is_lost = not node.online and (name in failed or bool(node.status_attributes.get("absent")))
+        if is_lost or is_connecting(node):
+            yield name, configured.address
+
+
+def _disabled_at_boot(node: Node) -> Iterator[Finding]:
+    unit = REMOTE if node.is_remote_kind else "heartbeat.service"
+    if not os.path.lexists(_ACTIVE_UNITS + unit):
+        return
+    state = subprocess.run(["systemctl", "is-enabled", unit], capture_output=True, text=True, check=False).stdout
+    if state.strip() == "disabled":
+        way = advise("Enable the unit", "systemctl enable", unit, on=node.name)
+        summary, cause = f"{unit} is disabled on {{}}", "the node will not rejoin the cluster after a reboot"
+        yield Finding.of(RISK, "surroundings.not-enabled", summary, cause, remedy=way)
+
+
+def _cluster(document: Document) -> Cluster:
+    return read_cluster(unpack(document, process_zone()), int(time.time()))
+
+
+def _is_watched(primitive: Resource) -> bool:
+    return primitive.managed and not (primitive.removed or primitive.not_run or primitive.is_fence_device)
+
+
+def _in_hosts(names: Sequence[str]) -> dict[str, str]:
+    """Look up IPv4 addresses directly in /etc/hosts. The resolver could block during a network failure."""
+    found: dict[str, str] = {}
+    with suppress(OSError):
+        for line in _HOSTS.read_text(encoding="utf-8", errors="replace").splitlines():
+            address, *words = line.partition("#")[0].split() or [""]
+            found = {name: address for name in words if name in names and ":" not in address} | found
+    return found
+
+
+# addresses
+
+
+def _station(kernel: Kernel, probe: Operation) -> Iterator[tuple[str, arp.AddressBinding]]:
+    ip = probe.parameters.get("ip", "")
+    with suppress(ValueError, OSError):
+        if probe.agent.type in ADDRESSES and ip_address(ip).version == 4:
+            for address in kernel.addresses(ip):
+                interface = kernel.interface(address.interface)
+                if interface is not None and interface.resolves:
+                    yield probe.resource, arp.AddressBinding(interface.name, interface.index, interface.mac, ip)
+
+
+def _used_elsewhere(resource: str, station: arp.AddressBinding) -> Finding | None:
+    """Report a virtual IP for which another machine answers ARP requests.
+
+    Probe twice and confirm that the address is still local, so that a failover in progress is not reported.
+    """
+    try:
+        other = arp.probe_address(station, _ARP_MS)
+        if other in (None, _AZURE_NETWORK) or arp.probe_address(station, _ARP_MS) != other:
+            return None
+        with Kernel() as kernel:
+            if not kernel.addresses(station.ip):
+                return None
+    except OSError:
+        return None
+    return Finding.of(
+        WRONG,
+        "surroundings.duplicate-address",
+        f"the virtual IP {station.ip} of {resource} on {{}} is also used by another machine ({other})",
+        "clients may reach the wrong machine",
+        remedy=advise("Find that MAC address in the switch's table, and remove the IP address from its machine"),
+        resources=(resource,),
+    )
+
+
+# services
+
+
+def _unmanaged_copies(
+    absent: list[Operation], own: Sequence[str], read: Callable[[], bytes], node: Node
+) -> Iterator[Finding]:
+    programs = _programs()
+    suspects = [each for each in absent if _has_traces(each, own, programs) and not _is_costly(each)][:MONITORS_MAX]
+    with ThreadPoolExecutor(MONITORS_MAX) as pool:
+        running = [each.resource for each, runs in zip(suspects, pool.map(_runs, suspects), strict=True) if runs]
+    if not running:
+        return
+    cluster = _cluster(Document.from_bytes(read(), "the CIB"))  # The resource may have moved here meanwhile.
+    for name in running:
+        resource = cluster.by_id.get(name)
+        nodes = [each.name for each in resource.found.running_on] if resource is not None else [node.name]
+        if node.name not in nodes:
+            beside = (
+                f"in addition to the cluster's instance on {listed(nodes)}"
+                if nodes
+                else ("although the cluster considers it stopped")
+            )
+            summary = f"{name} is running on {{}} outside cluster control, {beside}"
+            risk = "Two running copies can corrupt shared data."
+            way = advise(
+                "Stop that copy by hand, or have the cluster restart the resource",
+                "crm resource refresh",
+                name,
+                risk=risk,
+            )
+            yield Finding.of(WRONG, "surroundings.unmanaged-copy", summary, remedy=way, resources=(name,))
+
+
+def _programs() -> set[str]:
+    found = set()
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            found.add((process / "comm").read_text(encoding="utf-8", errors="replace").strip())
+    return found
+
+
+def _has_traces(probe: Operation, own: Sequence[str], programs: set[str]) -> bool:
+    given, agent = probe.parameters, probe.agent
+    if agent.type in ADDRESSES:
+        return given.get("ip", given.get("ipv6addr")) in own
+    if agent.type == "Filesystem":
+        return f" {given.get('directory', '').rstrip('/')} " in Path("/proc/mounts").read_text(errors="replace")
+    units = units_of(agent.standard, agent.type)
+    names = {agent.type, *(each.partition(".")[0] for each in units)}
+    names |= {os.path.basename(given[name]) for name in _PROGRAMS if name in given}
+    return (
+        any(os.path.lexists(_ACTIVE_UNITS + unit) for unit in units)
+        or any(name[:15] in programs for name in names)
+        or any(os.path.isabs(given.get(name, "")) and os.path.exists(given[name]) for name in _PID_FILES)
+    )
+
+
+def _is_costly(probe: Operation) -> bool:
+    if probe.agent.standard != "ocf":
+        return False  # All units and init scripts have the same generic timeouts in their metadata.
+    metadata = read_metadata(probe.agent.standard, probe.agent.provider, probe.agent.type)
+    return metadata is None or metadata.has_costly_monitor
+
+
+def _runs(probe: Operation) -> bool:
+    return (
+        run_agent_locally(msgspec.structs.replace(probe, timeout_ms=min(probe.timeout_ms, MONITOR_MS_MAX))).code
+        == Exit.OK
+    )

@@ -1,0 +1,58 @@
+"""Collects the inputs of the health check from a cluster or a file."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+
+from cib.document import Document
+from crmd.client import ClientError
+from host.health.assessment import A_FILE, about_divergences, all_findings
+from host.health.live_checks import NotPrivileged, run_live_checks
+from manage.actions.editing import read_copy
+from manage.actions.move_constraints import leftovers
+from manage.backend import Backend
+from manage.configuration.plan import inactive_reasons_of
+from manage.configuration.verify import verify_cib
+from manage.status.background_checks import expire_report, read_report
+from manage.status.controller_status import query_controller_status
+from manage.status.finding import Finding
+from manage.status.model import ClusterStatus
+from manage.status.service_status import read_status_with_services
+from manage.status.stopped_resources import names_to_explain
+
+
+def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
+    """Return the status and all findings. Raises BackendError.
+
+    A privileged user queries the nodes now. Other users get the results of the DC's background check.
+    """
+    data, status = read_state(backend)
+    live = [A_FILE]
+    if backend.live:
+        try:
+            live = run_live_checks(backend, status, data)
+            expire_report(backend.client())
+        except NotPrivileged:
+            live = read_report(backend.client())
+    return status, assess(backend, status, data, live)
+
+
+def read_state(backend: Backend) -> tuple[bytes, ClusterStatus]:
+    """Return the CIB and its status. Raises BackendError."""
+    data = backend.read()
+    status = read_status_with_services(data)
+    if (parts := query_controller_status(backend)) is not None:
+        parts.merge_into(status)
+    return data, status
+
+
+def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[Finding]) -> list[Finding]:
+    """Return all findings, given those of the checks that query the nodes."""
+    if backend.live:
+        with suppress(ClientError):
+            live = [*live, *about_divergences(backend.client().divergences(), int(time.time()))]
+    why = inactive_reasons_of(data, names_to_explain(status)) if status.is_known else {}
+    document = Document.from_bytes(data, "the CIB")
+    return all_findings(document, status, verify_cib(data), leftovers(read_copy(backend)), why, live)

@@ -1,0 +1,71 @@
+"""The paths of Pacekeeper's installed files, and the system paths at which other programs expect them."""
+
+from __future__ import annotations
+
+import sys
+import sysconfig
+from pathlib import Path
+
+from host.commands import COMMANDS, DAEMONS
+from host.install.cib_schemas import RESULT
+
+PROGRAMS = Path("/usr/sbin")
+"""The directory in which clients, agents and users expect Pacemaker's commands."""
+DAEMONS_PLACES = (Path("/usr/lib/pacemaker"), Path("/usr/libexec/pacemaker"))
+"""The directories in which crmsh and pcs expect Pacemaker's daemons, depending on the distribution and release."""
+PAGES = Path("/usr/share/man/man8")
+GRAMMARS = Path("/usr/share/pacemaker")
+"""The directory from which crmsh and pcs read the schemas."""
+SHARED = Path("share")
+"""The data directory, relative to the installation prefix."""
+OWN_GRAMMARS = SHARED / "pacekeeper/schemas"
+COMPLETION = Path("/usr/share/bash-completion/completions/crm")
+OWN_NAME = PROGRAMS / "pacekeeper"
+"""The `pacekeeper` command, whose name conflicts with no other package."""
+
+
+def programs() -> dict[Path, Path]:
+    """Map each system path that Pacemaker or crmsh may also own to the corresponding Pacekeeper file."""
+    directory = directory_of_programs()
+    places = {name: DAEMONS_PLACES if name in DAEMONS else (PROGRAMS,) for name in COMMANDS}
+    found = {place / name: directory / name for name in COMMANDS for place in places[name]}
+    shared = _version_independent(Path(sys.prefix)) / SHARED
+    found[GRAMMARS / RESULT] = _grammars() / RESULT
+    found |= {PAGES / page.name: page for page in sorted((shared / "man/man8").glob("*.8.gz"))}
+    return found | {COMPLETION: shared / "bash-completion/completions/crm"}
+
+
+def grammars() -> dict[Path, Path]:
+    """Map the system path of each CIB schema to Pacekeeper's file. Pacemaker's schemas are equivalent and may stay."""
+    return {GRAMMARS / file.name: file for file in sorted(_grammars().glob("*.rng"))}
+
+
+def _grammars() -> Path:
+    return _version_independent(Path(sys.prefix)) / OWN_GRAMMARS
+
+
+def own_program() -> Path:
+    """Return the path of the `pacekeeper` program, which can run every command."""
+    return directory_of_programs() / OWN_NAME.name
+
+
+def interpreter() -> Path:
+    """Return the path of this installation's Python interpreter."""
+    return _version_independent(Path(sys.executable))
+
+
+def directory_of_programs() -> Path:
+    """Return the directory that contains this installation's commands."""
+    return _version_independent(Path(sysconfig.get_path("scripts")))
+
+
+def package_home() -> Path | None:
+    """Return the top directory of the deb or RPM installation, or None for a pip installation."""
+    prefix = Path(sys.prefix)
+    return prefix.parent.parent if prefix.parent.name == "versions" else None
+
+
+def _version_independent(path: Path) -> Path:
+    """Rewrite a path in a version's own directory to use the `current` link, so that it survives an upgrade."""
+    home = package_home()
+    return home / "current" / path.relative_to(sys.prefix) if home and path.is_relative_to(sys.prefix) else path

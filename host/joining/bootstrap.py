@@ -1,0 +1,74 @@
+"""Creates and starts a new one-node cluster on this machine."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+
+from heartbeat.messages import Engine
+from host.corosync import processes
+from host.joining import initial_config, node_service, on_corosync
+from host.joining.member_client import roll_back_join
+from host.joining.messages import File, Interface
+from host.joining.node_files import AUTHKEYS, HA_CF, JoinFiles
+from ipc import exit_codes
+from manage.actions.editing import edit
+from manage.backend import Backend, BackendError
+from manage.common.failure import Failure
+from manage.configuration.load_objects import load_objects
+from manage.language.parse import parse_line
+
+SECRET_BYTES = 32
+RUNS_S_MAX = 120.0
+_POLL_S = 0.1
+
+
+def create_cluster(
+    backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine
+) -> None:
+    """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
+    files = first_files(links, name, engine)
+    if engine == "corosync":
+        processes.stop()
+    try:
+        entrance.put(files)
+        node_service.start()
+        _wait_until_it_runs(backend)
+        edit(backend, lambda copy: load_objects(copy, [parse_line(line) for line in _settings(name)], "update"))
+    except BaseException:
+        roll_back_join(entrance)
+        raise
+
+
+def first_files(links: Sequence[Interface], name: str, engine: Engine) -> list[File]:
+    """Return the configuration files of a new cluster, with newly generated keys."""
+    is_own = engine == "heartbeat"
+    ha_cf = initial_config.ha_cf(os.uname().nodename, links) if is_own else initial_config.ha_cf_on_corosync()
+    return [
+        File("config", AUTHKEYS, initial_config.authkeys(os.urandom(SECRET_BYTES)).encode(), 0o600),
+        File("config", HA_CF, ha_cf.encode(), 0o644),
+        *(() if is_own else on_corosync.first_files(name, links)),
+    ]
+
+
+def _settings(name: str) -> tuple[str, ...]:
+    """Return the initial configuration. As with crmsh and pcs, stickiness prevents moves that only balance load."""
+    return f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
+
+
+def _wait_until_it_runs(backend: Backend) -> None:
+    """Wait until there is a DC with quorum. Raises Failure on timeout."""
+    until = time.monotonic() + RUNS_S_MAX
+    while True:
+        why = "there is no DC with quorum"
+        try:
+            state = backend.client().state()
+            if state.dc and state.quorate:
+                return
+        except BackendError as error:
+            why = error.text  # the controller is starting
+        if time.monotonic() > until:
+            text = f"the cluster was started but is not ready after {RUNS_S_MAX:.0f} s: {why}"
+            raise Failure(exit_codes.TIMEOUT, text, ("See /var/log/pacekeeper/ha-log for details.",))
+        time.sleep(_POLL_S)

@@ -1,0 +1,230 @@
+"""The checks and cluster changes that the inviting node performs to add a member."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator, Sequence
+from functools import partial
+
+import msgspec
+
+from cib.configuration import cluster_options, highest_node_number, known_node_id, node_number
+from cib.tree.xml import descendants
+from crmd.client import ClientError
+from heartbeat.addresses import is_ipv6, is_loopback
+from heartbeat.config.ha_cf import HaConfig, read_ha_cf
+from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode
+from heartbeat.messages import Status, StatusQuery
+from heartbeat.network.links import LinkError, own_ipv6_addresses
+from host.corosync import local_corosync as corosync_here
+from host.corosync.rollout import Rollout
+from host.joining import on_corosync
+from host.joining.host_facts import addresses_of, this_machine
+from host.joining.join_checks import about_pending_edits, about_resolving, same_but_for_case
+from host.joining.links import offers
+from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
+from host.joining.node_files import HA_CF, shared_files
+from host.joining.remote_admission import remote_names
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection
+from manage.actions.editing import edit, read_copy
+from manage.actions.nodes import add_node
+from manage.backend import LiveBackend
+from manage.common.failure import Failure
+from manage.status.reader import read_status
+
+GONE_S_MAX = 30.0
+SETTLE_S_MAX = 30.0
+
+
+class MemberAdmission:
+    """Queries and changes the cluster during a join, over its own connection. Methods raise Failure or ClientError."""
+
+    def __init__(self, directories: NodeDirectories) -> None:
+        self._directories = directories
+        self._backend = LiveBackend()
+        self._enlisted: dict[str, tuple[str, ...]] = {}
+        """The unicast addresses of the nodes that `enlist` has added."""
+
+    def welcome(self, new: Machine, marker: bytes) -> Welcome:
+        """Return the first reply to a new machine, including the problems that the inviting node has found with it."""
+        trials = self.settled_members()
+        copy, members = read_copy(self._backend), self._backend.client().state().members
+        if new.name in members:
+            text = (
+                f"the cluster already has an online node named {new.name}. Rename this machine with "
+                "'hostnamectl set-hostname NAME'"
+            )
+            raise Failure(exit_codes.EXISTS, text)
+        links = tuple(self.links())
+        if not new.knows_ipv6 and any(is_ipv6(link.address) for link in links):
+            text = f"the cluster has an IPv6 link, but the Pacekeeper version on {new.name} supports only IPv4"
+            raise Failure(exit_codes.CONFIG, f"{text}. Install the same version as on the cluster nodes")
+        engine = self._config().engine
+        if engine == "corosync" and "corosync" not in (new.of_corosync or ()):
+            way = (
+                ("install the same Pacekeeper version as on the cluster nodes")
+                if new.of_corosync is None
+                else f"run '{corosync_here.INSTALL}'"
+            )
+            raise Failure(
+                exit_codes.NOT_INSTALLED, f"the cluster uses Corosync, which is not available on {new.name}: {way}"
+            )
+        if new.name in remote_names(self._backend.parsed()):
+            text = (
+                f"{new.name} is already a remote node of the cluster. Run 'crm cluster remove "
+                f"{new.name}' on a member first"
+            )
+            raise Failure(exit_codes.EXISTS, text)
+        names = [e.get("value", "") for e in descendants(copy.cib) if e.get("name") == "cluster-name"]
+        here, known = this_machine(), copy.node_names()
+        return Welcome(
+            here,
+            names[0] if names else "",
+            tuple(Member(name, _addresses(name, here)) for name in members),
+            links,
+            marker,
+            (*self._check_machine(new, known), *about_pending_edits(here.name, trials)),
+            new.name in known,
+            engine=engine,
+            watchdog=self._fencing_watchdog(),
+        )
+
+    def settled_members(self) -> dict[str, FilesTaken]:
+        """Return each member's result of a trial reload. After a membership change, wait until all can answer."""
+        until = time.monotonic() + SETTLE_S_MAX
+        while True:
+            try:
+                return {each.node: each.taken for each in self._backend.client().change_files(None, trial=True).members}
+            except ClientError as error:
+                if error.rc not in (exit_codes.UNAVAILABLE, exit_codes.TRY_AGAIN) or time.monotonic() > until:
+                    raise
+                time.sleep(0.2)
+
+    def _fencing_watchdog(self) -> str:
+        options = cluster_options(self._backend.parsed())
+        return (self._config().watchdog or "") if options.stonith_enabled and options.watchdog_timeout_ms else ""
+
+    def _check_machine(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
+        other = same_but_for_case(known, new.name)
+        if other:
+            text = f"the name {new.name} differs from the existing node {other} only in case"
+            yield Finding(text, "run 'hostnamectl set-hostname NAME' with a different name")
+        own = [interface.address for interface in new.interfaces]
+        yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), own)
+        if self._is_on_corosync:
+            has_device = "corosync-qdevice" in (new.of_corosync or ())
+            root = corosync_here.read_root()
+            yield from on_corosync.about_cluster(root, new.name, has_device=has_device)
+            if on_corosync.is_listed_at(root, new.name, own):
+                return  # Any heartbeats come from the machine's own Corosync, which the join stops.
+        heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
+        if heard:
+            text = f"another machine named {new.name} is sending heartbeats ({', '.join(heard)})"
+            yield Finding(
+                text,
+                "power it off, or run 'crm cluster stop' on it. Two machines with one name can run a "
+                "resource twice and corrupt data",
+            )
+
+    def links(self) -> list[LinkOffer]:
+        """Return the cluster's links, with this node's interfaces and addresses."""
+        config = self._config()
+        if config.engine == "corosync":
+            port = config.streamport or config.udpport
+            return on_corosync.offers(corosync_here.read_root(), this_machine().interfaces, port)
+        try:
+            return offers(config, this_machine().interfaces, own_ipv6_addresses(config.links))
+        except LinkError as error:
+            raise Failure(exit_codes.CONFIG, f"{self._directories.config / HA_CF}: {error}") from None
+
+    @property
+    def _is_on_corosync(self) -> bool:
+        return self._config().engine == "corosync"
+
+    def _config(self) -> HaConfig:
+        result = read_ha_cf(self._directories.config / HA_CF, os.uname().nodename)
+        if result.config is None:
+            raise Failure(
+                exit_codes.CONFIG, f"{self._directories.config / HA_CF} has errors. Run 'heartbeat check' for details"
+            )
+        return result.config
+
+    def files(self) -> tuple[File, ...]:
+        """Return the files for a new node. The ha.cf still contains the inviting node's interface names."""
+        ha_cf = File("config", HA_CF, (self._directories.config / HA_CF).read_bytes(), 0o644)
+        return (*shared_files(self._directories), ha_cf, *(on_corosync.shared_files() if self._is_on_corosync else ()))
+
+    def bury(self, name: str) -> None:
+        """Mark an unclean node as fenced, after the administrator has confirmed that its old machine is powered off."""
+        if any(node.name == name and node.unclean for node in read_status(self._backend.parsed()).nodes):
+            try:
+                self._backend.client().confirm_fenced(name)
+            except ClientError as error:
+                raise Failure(error.rc, error.text, error.details) from None
+
+    def enlist(
+        self, name: str, addresses: Sequence[tuple[LinkOffer, str]], *, force: bool, trial: bool = False
+    ) -> None:
+        """Add the node and its addresses to the files of all members. With `trial`, only check that this can work."""
+        if self._is_on_corosync:
+            document = self._backend.parsed()  # The CIB may still have the ID of a node that left.
+            wanted_id = node_number(known_node_id(document, name) or "") or highest_node_number(document) + 1
+            rollout = Rollout(self._backend.client(), force=force)
+            on_corosync.enlist(rollout, name, [address for _, address in addresses], wanted_id, trial=trial)
+            return
+        single = tuple((link.device, address) for link, address in addresses if link.kind == "ucast")
+        self._enlisted[name] = tuple(address for _, address in single)
+        self._change(AddNode(name, single), trial=trial)
+
+    def strike(self, name: str) -> None:
+        """Remove a node from the files of all members after a failed join. Retry while the membership is changing."""
+        until = time.monotonic() + GONE_S_MAX
+        while True:
+            try:
+                if self._is_on_corosync:
+                    Rollout(self._backend.client(), force=True).remove(name)
+                else:
+                    self._change(RemoveNode(name, addresses=self._enlisted.get(name, ())))
+                return
+            except Failure:
+                if time.monotonic() > until:
+                    raise
+                time.sleep(1)
+
+    def _change(self, change: FileChange, *, trial: bool = False) -> None:
+        try:
+            problems = self._backend.client().change_files(change, trial=trial).problems
+        except ClientError as error:
+            raise Failure(error.rc, error.text, error.details) from None
+        if problems:
+            raise Failure(exit_codes.ERROR, "not every member can update its ha.cf:", problems)
+
+    def is_member(self, name: str) -> bool:
+        """Return whether a node is in the current membership."""
+        return name in self._backend.client().state().members
+
+    def give_vote(self, name: str) -> None:
+        """Add a node to the CIB, so that it counts towards quorum and can run resources."""
+        if name not in read_copy(self._backend).node_names():
+            wanted_id = dict(self._backend.client().state().node_ids).get(name, "")
+            edit(self._backend, partial(add_node, name=name, wanted_id=str(wanted_id)))
+
+
+def _addresses(name: str, here: Machine) -> tuple[str, ...]:
+    """Return a member's addresses, excluding the loopback addresses to which a host's own name often resolves."""
+    if name == here.name:
+        return tuple(interface.address for interface in here.interfaces)
+    return tuple(address for address in addresses_of(name) if not is_loopback(address))
+
+
+def ask_status(directories: NodeDirectories) -> Status:
+    """Query the status of the local heartbeat daemon. Raises Failure."""
+    try:
+        with BlockingConnection(directories.heartbeat_socket) as connection:
+            connection.send(msgspec.msgpack.encode(StatusQuery()))
+            return msgspec.msgpack.decode(connection.receive(), type=Status)
+    except (OSError, msgspec.MsgspecError) as error:
+        raise Failure(exit_codes.DISCONNECT, str(error)) from None

@@ -1,0 +1,68 @@
+"""Executes an agent inside a container without exposing the host to the container.
+
+Until its exec, the child is the host's Python and is visible in the container. This allows two attacks: an agent with
+`#!/proc/self/exe` could open the interpreter for writing, and a tracer could take control of the child. If neither is
+possible, the child is started with vfork, which is ten times faster than fork.
+
+Source: ptrace(2) on access modes, vfork(2), execveat(2).
+"""
+
+import errno
+import os
+import signal
+from typing import NoReturn
+
+from lrmd.containers.init_process import ContainerInit
+from lrmd.messages import OcfExit
+
+_SHELL = "/bin/sh"
+_CAP_SYS_PTRACE = 19
+
+
+class NotExecuted(Exception):
+    """The agent could not be executed."""
+
+    def __init__(self, exit_code: OcfExit, reason: str) -> None:
+        super().__init__(reason)
+        self.exit_code = exit_code
+
+
+def is_shielded(first: ContainerInit) -> bool:
+    """Return whether the vfork-based `spawn` is safe for this container. Call this before entering it.
+
+    Capabilities in a user namespace grant no access to a process whose memory belongs to the host.
+    """
+    status = first.status()
+    held = int(status["CapBnd"][0], 16) | int(status["CapPrm"][0], 16) | int(status["CapInh"][0], 16)
+    may_trace = held >> _CAP_SYS_PTRACE & 1 and first.shares("user")
+    return not may_trace and not first.shares("pid") and bool(os.statvfs("/proc/self/exe").f_flag & os.ST_RDONLY)
+
+
+def spawn(words: list[str], environment: dict[str, str]) -> int:
+    """Start the agent with vfork and return its pid. Raise `NotExecuted` on failure."""
+    try:
+        return os.posix_spawn(words[0], words, environment, setsigmask=())
+    except OSError as error:
+        if error.errno == errno.ENOEXEC and words[0] != _SHELL:  # a script without `#!`
+            return spawn([_SHELL, *words], environment)
+        raise _not_executed(words[0], error) from None
+
+
+def exec_agent(words: list[str], environment: dict[str, str], interpreter: os.stat_result) -> NoReturn:
+    """Execute the agent in a forked child through the image's shell. Raise `NotExecuted` on failure.
+
+    The shell must be an ELF binary other than `interpreter`, the host's Python.
+    """
+    try:
+        signal.pthread_sigmask(signal.SIG_SETMASK, ())
+        shell = os.open(_SHELL, os.O_RDONLY)
+        if os.path.samestat(os.fstat(shell), interpreter) or os.read(shell, 4) != b"\x7fELF":
+            raise OSError(errno.ENOENT, "not an executable binary from the image")
+        os.execve(shell, ["sh", "-c", 'exec "$@"', "sh", *words], environment)
+    except OSError as error:
+        raise _not_executed(_SHELL, error) from None
+
+
+def _not_executed(program: str, error: OSError) -> NotExecuted:
+    code = {errno.ENOENT: OcfExit.NOT_INSTALLED, errno.EACCES: OcfExit.PERMISSION}.get(error.errno or 0)
+    return NotExecuted(code or OcfExit.GENERIC, f"{program} cannot be executed in the container: {error.strerror}")

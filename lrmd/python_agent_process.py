@@ -1,0 +1,194 @@
+"""A warm process: a reusable fork of the worker that runs built-in Python agents one after another.
+
+On virtual machines, forking an interpreter costs much more than a monitor. The process is therefore reused if a call
+left its state unchanged, and exits otherwise. Starting any child counts as a change, because a daemon in this process
+group could be killed by a later call's timeout.
+
+The executor treats it like any agent process. It leads its own session and group, waits until its pid is recorded, and
+can be killed at any time.
+"""
+
+import contextlib
+import errno
+import gc
+import importlib
+import os
+import resource
+import signal
+import socket
+import struct
+import sys
+import threading
+import traceback
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import NoReturn
+
+import msgspec
+
+from ipc.access.drop_privileges import become_user
+from lrmd.agent_spawn import SHELL, SIGNALS
+from lrmd.worker_protocol import DESCRIPTORS, GO, AgentCommand
+from ocf import agent
+
+CALLS = 1000
+"""The number of calls after which a process exits, to bound any memory growth."""
+
+_CANNOT_EXECUTE = {errno.ENOENT: 5, errno.EACCES: 4}
+"""Maps errno values to OCF exit codes. ENOENT also covers a missing script interpreter."""
+_GENERIC = 1
+_SPACES = ("net", "mnt")
+"""Namespaces that an agent may have entered."""
+
+_given: dict[str, str] = {}
+"""A copy of this process's environment, which the built-in agents never modify."""
+_INT = struct.Struct("i")
+_execution = msgspec.msgpack.Decoder(AgentCommand)
+
+
+def serve(worker: socket.socket) -> NoReturn:
+    """Run calls from the worker until it disconnects or a call changes the process's state, then exit."""
+    code = _GENERIC
+    try:
+        os.setsid()
+        close_all_but(worker.fileno())
+        os.environ.clear()
+        gc.enable()  # Objects from before the fork are frozen.
+        untouched = _process_state()
+        for _ in range(CALLS):
+            restore_signals()
+            _, descriptors = receive(worker, 1)
+            if not descriptors:
+                break
+            command = pass_gate(descriptors)
+            code = _perform(command)
+            # Dropped privileges cannot be regained, so the cluster's next operation would run as that user.
+            if not _detach_outputs() or command.rights is not None or _process_state() != untouched:
+                break
+            worker.send(bytes((code & 0xFF,)))
+    except OSError:
+        pass  # the worker is gone
+    finally:
+        os._exit(code)
+
+
+def receive(connection: socket.socket, size: int) -> tuple[bytes, list[int]]:
+    """Receive one packet and its file descriptors, with close-on-exec set.
+
+    `socket.recv_fds` cannot be used because it ignores its flags.
+    """
+    room = socket.CMSG_SPACE(DESCRIPTORS * _INT.size)
+    data, ancillary, _, _ = connection.recvmsg(size, room, socket.MSG_CMSG_CLOEXEC)
+    descriptors = [
+        number
+        for level, kind, content in ancillary
+        if (level, kind) == (socket.SOL_SOCKET, socket.SCM_RIGHTS)
+        for (number,) in _INT.iter_unpack(content[: len(content) // _INT.size * _INT.size])
+    ]
+    return data, descriptors
+
+
+def pass_gate(descriptors: Sequence[int]) -> AgentCommand:
+    """Wait until the executor releases a call, install its standard streams, and return its command."""
+    request, *standard, gate = descriptors
+    wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
+    os.close(request)
+    if os.read(gate, 1) != GO[:1]:
+        os._exit(_GENERIC)
+    os.close(gate)
+    for target, source in enumerate(standard):
+        os.dup2(source, target)
+        os.close(source)
+    return wanted
+
+
+def _perform(wanted: AgentCommand) -> int:
+    try:
+        if wanted.rights is not None:
+            become_user(*wanted.rights)  # The kernel prevents that user from tracing this process.
+        if not wanted.module:
+            _execute(wanted.argv, wanted.environment)
+        _set_environment(wanted.environment)
+        return program(wanted.module)(wanted.argv)
+    except OSError as error:
+        _complain(f"cannot execute: {error}")
+        return _CANNOT_EXECUTE.get(error.errno or 0, _GENERIC)
+    except SystemExit as done:
+        return done.code if isinstance(done.code, int) else _GENERIC
+    except BaseException:
+        _complain(traceback.format_exc())
+        return _GENERIC
+
+
+def program(module: str) -> Callable[[Sequence[str]], int]:
+    """Return a module's entry point: its built-in agent if it defines `AGENT`, or else its `main`."""
+    loaded = importlib.import_module(module)
+    if hasattr(loaded, "AGENT"):
+        return partial(agent.main, loaded.AGENT)
+    run: Callable[[Sequence[str]], int] = loaded.main
+    return run
+
+
+def _set_environment(wanted: dict[str, str]) -> None:
+    """Update only the environment variables that changed. Setting all would take longer than most monitors."""
+    for name in _given.keys() - wanted.keys():
+        del os.environ[name]
+    for name, value in wanted.items():
+        if _given.get(name) != value:
+            os.environ[name] = value
+    _given.clear()
+    _given.update(wanted)
+
+
+def _execute(argv: tuple[str, ...], environment: dict[str, str]) -> NoReturn:
+    """Execute a program. Like execvp, fall back to the shell for a script without `#!`."""
+    try:
+        os.execve(argv[0], argv, environment)
+    except OSError as error:
+        if error.errno != errno.ENOEXEC:
+            raise
+    os.execve(SHELL, [SHELL, *argv], environment)
+
+
+def _complain(text: str) -> None:
+    with contextlib.suppress(OSError):
+        os.write(2, f"{text}\n".encode(errors="replace"))
+
+
+def _detach_outputs() -> bool:
+    """Flush the call's output and redirect the standard streams to /dev/null. Return whether the flush succeeded."""
+    try:
+        sys.stdout.flush()
+        sys.stderr.flush()
+    except (OSError, ValueError):  # The reader is gone, or the agent closed the stream.
+        return False
+    null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
+    for target in range(3):
+        os.dup2(null, target)
+    os.close(null)
+    return True
+
+
+def _process_state() -> tuple[object, ...]:
+    """Return a snapshot of the process state that one call could leak to the next."""
+    try:
+        has_child = os.waitpid(-1, os.WNOHANG) is not None
+    except ChildProcessError:
+        has_child = resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt > 0  # A child was already reaped.
+    spaces = tuple(os.readlink(f"/proc/self/ns/{each}") for each in _SPACES)
+    return has_child, threading.active_count(), os.listdir("/proc/self/fd"), os.getcwd(), spaces
+
+
+def restore_signals() -> None:
+    """Reset signal handlers and the signal mask to the defaults that agents expect."""
+    for number in SIGNALS:
+        signal.signal(number, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
+
+
+def close_all_but(kept: int) -> None:
+    """Close all file descriptors except `kept` and the three standard ones."""
+    for entry in os.listdir("/proc/self/fd"):
+        if int(entry) > 2 and int(entry) != kept:
+            with contextlib.suppress(OSError):
+                os.close(int(entry))

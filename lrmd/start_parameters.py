@@ -1,0 +1,180 @@
+"""Decides whether an operation uses the requested parameters or those with which the resource was started.
+
+While a resource runs, its definition can be changed, deleted or given another agent. A stop or probe must address the
+running instance. For example, stopping a virtual IP with its new address would leave the old one on the node unnoticed.
+
+| Operation | Parameters |
+|---|---|
+| stop, demote, notify | the start parameters |
+| probe | the start parameters, then the requested ones if nothing is running |
+| stop after a failed stop and a cleanup | the requested ones, then the start parameters if it still runs |
+| all others | the requested ones |
+
+Timeouts and operation attributes always come from the request.
+
+Source: Pacemaker's controller sends a stop with the parameters of the last successful start, reload or probe.
+"""
+
+from enum import Enum
+
+import msgspec
+
+from lrmd.actions import RELOADS, STARTS, STONITH, is_probe, may_be_active, reports_active
+from lrmd.events import SavedResource, StartParameters
+from lrmd.execution_outcome import ExecutionOutcome
+from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
+
+_OF_OPERATIONS = frozenset({"OCF_CHECK_LEVEL", "trace_ra", "trace_file"})
+"""Parameters that control the operation rather than the resource. They always come from the request."""
+
+_NAME = "CRM_meta_name"
+
+_OF_THE_INSTANCE = frozenset(
+    f"CRM_meta_{name}"
+    for name in (
+        "clone",
+        "clone_max",
+        "clone_node_max",
+        "globally_unique",
+        "master_max",
+        "master_node_max",
+        "notify",
+        "promoted_max",
+        "promoted_node_max",
+    )
+)
+"""Meta attributes that identify a clone instance and describe its clone."""
+
+
+class ExecutionStep(Enum):
+    """Selects the parameters for one agent run. Some operations need several runs."""
+
+    ORDERED = "ordered"
+    """Use the requested parameters. No step follows."""
+    STARTED = "started"
+    """Use the parameters with which the resource was started."""
+    TRY = "try"
+    """Try a stop with the requested parameters, which may differ from those of the running resource."""
+    LOOK = "look"
+    """After a successful TRY, probe with the start parameters."""
+
+
+def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> StartParameters | None:
+    """Return the start parameters that an operation establishes, or None for a fence device."""
+    if operation.agent.standard == STONITH:
+        return None
+    meta = {name: value for name, value in operation.meta.items() if name in _OF_THE_INSTANCE}
+    return StartParameters(operation.agent, operation.parameters, meta, operation.secrets_of, call_id, has_run)
+
+
+def from_history(record: SavedResource) -> StartParameters | None:
+    """Reconstruct the start parameters from the history of a record that lacks them, if possible."""
+    newest = max(
+        (result for result in record.history if _shows_parameters(result)), key=lambda each: each.call_id, default=None
+    )
+    if newest is None:
+        return None
+    has_run = reports_active(newest.exit_code, newest.status)
+    return begun_with(newest.operation, newest.call_id, has_run=has_run)
+
+
+def first_step(operation: Operation, started: StartParameters | None) -> ExecutionStep:
+    """Return the first execution step of an operation."""
+    if started is None:
+        return ExecutionStep.ORDERED
+    if operation.action == "stop":
+        return (
+            ExecutionStep.TRY
+            if started.ordered_next and _has_other_parameters(operation, started)
+            else ExecutionStep.STARTED
+        )
+    return (
+        ExecutionStep.STARTED
+        if operation.action in ("demote", "notify") or is_probe(operation)
+        else ExecutionStep.ORDERED
+    )
+
+
+def next_step(
+    step: ExecutionStep, operation: Operation, started: StartParameters | None, outcome: ExecutionOutcome
+) -> ExecutionStep | None:
+    """Return the step that follows a step with this outcome, or None if the operation is complete."""
+    if started is None or not outcome.is_known:
+        return None
+    match step:
+        case ExecutionStep.STARTED if is_probe(operation) and changed(operation, started):
+            if started.has_run and not started.ordered_next:
+                return None if may_be_active(outcome.exit_code, outcome.status) else ExecutionStep.ORDERED
+            return None if _may_run(outcome) else ExecutionStep.ORDERED
+        case ExecutionStep.TRY if (outcome.status, outcome.exit_code) == (OperationStatus.DONE, OcfExit.OK):
+            return ExecutionStep.LOOK
+        case ExecutionStep.LOOK if _may_run(outcome):
+            return ExecutionStep.STARTED
+        case _:
+            return None
+
+
+def operation_for_step(operation: Operation, step: ExecutionStep, started: StartParameters | None) -> Operation:
+    """Return the operation with the agent and parameters to use in the given step."""
+    if started is None or step in (ExecutionStep.ORDERED, ExecutionStep.TRY):
+        return operation
+    parameters = {name: value for name, value in started.parameters.items() if name not in _OF_OPERATIONS}
+    parameters.update((name, value) for name, value in operation.parameters.items() if name in _OF_OPERATIONS)
+    meta = {name: value for name, value in operation.meta.items() if name not in _OF_THE_INSTANCE}
+    action = "monitor" if step is ExecutionStep.LOOK else operation.action
+    if _NAME in meta:
+        meta[_NAME] = action
+    return msgspec.structs.replace(
+        operation,
+        agent=started.agent,
+        action=action,
+        parameters=parameters,
+        meta={**meta, **started.meta},
+        secrets_of=started.secrets_of,
+    )
+
+
+def as_found(operation: Operation, started: StartParameters) -> Operation:
+    """Return a probe or demote with the start parameters, so that its recorded digest reveals any later change.
+
+    Parameters that the request lacks are omitted. They may have belonged only to the start operation, and must not
+    trigger a restart.
+    """
+    ran = operation_for_step(operation, ExecutionStep.STARTED, started)
+    parameters = {name: value for name, value in ran.parameters.items() if name in operation.parameters}
+    return msgspec.structs.replace(operation, agent=ran.agent, parameters=parameters)
+
+
+def changed(operation: Operation, started: StartParameters) -> tuple[str, ...]:
+    """Return the sorted names of the parameters that changed since the start, preceded by `agent` if that changed."""
+    ordered = operation.parameters
+    names = {*ordered, *started.parameters} - _OF_OPERATIONS
+    differing = tuple(sorted(name for name in names if ordered.get(name) != started.parameters.get(name)))
+    return differing if operation.agent == started.agent else ("agent", *differing)
+
+
+def _has_other_parameters(operation: Operation, started: StartParameters) -> bool:
+    """Return whether a request has different parameters.
+
+    The request for a deleted resource has none and so does not.
+    """
+    if operation.agent == started.agent and not operation.parameters:
+        return False
+    return bool(changed(operation, started))
+
+
+def _may_run(outcome: ExecutionOutcome) -> bool:
+    """Return whether a probe found the resource active or timed out.
+
+    Other errors do not count, because many agents fail when their parameters are wrong.
+    """
+    if outcome.status is OperationStatus.TIMEOUT:
+        return True
+    return reports_active(outcome.exit_code, outcome.status)
+
+
+def _shows_parameters(result: Finished) -> bool:
+    operation = result.operation
+    if operation.action in STARTS:
+        return True
+    return reports_active(result.exit_code, result.status) and (operation.action in RELOADS or is_probe(operation))

@@ -1,0 +1,72 @@
+"""The three predefined ACL roles and their assignment to users.
+
+`look` is read-only. `operate` can also start, stop, restart, move and clean up resources and switch standby, but cannot
+fence or make other configuration changes. `all` has full access.
+"""
+
+from __future__ import annotations
+
+from cib.access.acls import Subject, permissions_of
+from cib.document import Document
+from ipc import exit_codes
+from manage.actions.editing import ActionError
+from manage.configuration.delete_objects import remove_object
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.objects import AclTarget, Permission, Role
+
+LOOK, OPERATE, ALL = "look", "operate", "all"
+NOTHING, OWN = "nothing", "own"
+"""Pseudo-roles for a user who has no ACL, and for a user who has a custom ACL."""
+ROLE_DESCRIPTIONS = {
+    LOOK: "has read-only access",
+    OPERATE: "may start, stop and move resources, clear failures, and put nodes into standby",
+    ALL: "has full access",
+    OWN: "has the permissions of a custom ACL",
+    NOTHING: "has no access: no ACL applies to this user",
+}
+"""The description of each role, phrased to follow a user name."""
+_PREFIX = "console-"
+"""The prefix of the role IDs in the CIB. An existing role is reused even if it has been edited."""
+_READ_ALL = Permission("read", xpath="/cib")
+ROLES = {
+    LOOK: (_READ_ALL,),
+    OPERATE: (
+        _READ_ALL,
+        Permission("write", xpath="//resources//meta_attributes/nvpair[@name='target-role']"),
+        Permission("write", xpath="//nodes/node/instance_attributes/nvpair[@name='standby']"),
+        Permission("write", xpath="//constraints/rsc_location[starts-with(@id,'cli-')]"),
+        Permission("write", xpath="//status//lrm_resource"),
+    ),
+    ALL: (Permission("write", xpath="/cib"),),
+}
+"""The permissions of each predefined role."""
+
+
+def assign_role(copy: WorkingCopy, user: str, role: str) -> None:
+    """Assign one of `ROLES` to a user, replacing the user's other roles."""
+    identifier = _PREFIX + role
+    if copy.find(identifier) is None:
+        copy.put(Role(identifier, ROLES[role]))
+    copy.put(AclTarget("acl_target", user, (identifier,)), update=True)
+
+
+def remove_user_acl(copy: WorkingCopy, user: str) -> None:
+    """Remove a user's ACL entry. Raises ActionError if there is none."""
+    found = [each for each in copy.objects() if each.tag == "acl_target" and each.get("id") == user]
+    if not found:
+        raise ActionError(exit_codes.NO_SUCH, f"user '{user}' has no ACL entry")
+    with copy.atomic():
+        for element in found:
+            remove_object(copy, element, force=False)
+
+
+def role_of(document: Document, subject: Subject) -> str:
+    """Return the predefined role that matches a user's ACLs, `nothing` for no ACLs, or `own` for custom ones."""
+    found = set(permissions_of(document, subject))
+    if not found:
+        return NOTHING
+    return next((role for role, permissions in ROLES.items() if found == _as_read(permissions)), OWN)
+
+
+def _as_read(permissions: tuple[Permission, ...]) -> set[tuple[str, str]]:
+    return {(each.access, each.xpath) for each in permissions}

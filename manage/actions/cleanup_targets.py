@@ -1,0 +1,104 @@
+"""Resolve the resources and nodes to clean up, including deleted ones that remain in the status section."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from cib.tree.xml import Element, children, descendants, parent_of
+from cib.values.attribute_names import PROMOTION_SCORE, FailureName, base_name
+from crmd.client import ClientError
+from crmd.messages import Done
+from ipc import exit_codes
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.nodes import delete_node_status, node_element, remove_node
+from manage.actions.resource_parameters import find_resource
+from manage.backend import Backend
+from manage.common.language_errors import did_you_mean
+from manage.configuration.sections import RESOURCES
+from manage.configuration.working_copy import WorkingCopy
+
+_PARENT_TAGS = ("group", "clone", "master")
+
+
+def check_resource(copy: WorkingCopy, name: str) -> None:
+    """Raise ActionError unless the resource is configured or still appears in the status section."""
+    try:
+        find_resource(copy, name)
+    except ActionError as error:
+        left = resources_in_status(copy)
+        if base_name(name) not in left:
+            hint = "" if did_you_mean(name, copy.names(*RESOURCES)) else did_you_mean(name, sorted(left))
+            raise ActionError(error.rc, error.text + hint) from None
+
+
+def cleanup_scope(copy: WorkingCopy, name: str) -> str:
+    """Return the outermost group or clone of a resource, which an unforced cleanup covers as in Pacemaker.
+
+    One member's failure is often caused by another member. A cleanup does not extend to an enclosing bundle.
+    """
+    element = copy.find(base_name(name))
+    while element is not None and (parent := parent_of(element)) is not None and parent.tag in _PARENT_TAGS:
+        element, name = parent, parent.get("id", "")
+    return name
+
+
+def clean_up(copy: WorkingCopy, name: str, ask: Callable[[str], Done], *, alone: bool) -> tuple[str, Done]:
+    """Clean up a resource's group or clone by calling `ask`, or only the resource if ACLs deny that.
+
+    Return the name that was cleaned up and the reply. Raises ClientError.
+    """
+    whole = name if alone else cleanup_scope(copy, name)
+    try:
+        return whole, ask(whole)
+    except ClientError as error:
+        if whole == name or error.rc != exit_codes.INSUFFICIENT_PRIVILEGES:
+            raise
+    return name, ask(name)
+
+
+def resources_in_status(copy: WorkingCopy) -> set[str]:
+    """Return the resources in the status section, without clone instance numbers."""
+    return {base_name(each) for state in _states(copy) for each in _resources_in(state)}
+
+
+def known_node(copy: WorkingCopy, name: str) -> str:
+    """Resolve a node ID or case-insensitive name, using both configuration and status. Raises ActionError."""
+    if copy.find_node(name) is None:
+        names = [*copy.all_node_names(), *(state.get("uname", "") for state in _states(copy))]
+        if alike := [each for each in names if each.lower() == name.lower()]:
+            return name if name in alike else alike[0]
+    return node_element(copy, name).get("uname", "")
+
+
+def remove_node_everywhere(backend: Backend, name: str, force: bool = False) -> None:
+    """Remove a node from the configuration and the status, wherever it appears. Raises ActionError."""
+    copy = read_copy(backend)
+    left = any(name in (state.get("uname"), state.get("id")) for state in _states(copy))
+    try:
+        identifier = node_element(copy, name).get("uname", "")
+        edit(backend, partial(remove_node, name=name), force)
+    except ActionError:
+        if not left:
+            raise
+        identifier = name
+    delete_node_status(backend, identifier, identifier)
+
+
+def _states(copy: WorkingCopy) -> list[Element]:
+    sections = [section for section in children(copy.cib) if section.tag == "status"]
+    return [state for section in sections for state in children(section) if state.tag == "node_state"]
+
+
+def _resources_in(state: Element) -> list[str]:
+    """Return the resource names in a node's operation history, fail counts and promotion scores."""
+    found: list[str] = []
+    for each in descendants(state):
+        name = each.get("name", "")
+        if each.tag == "lrm_resource":
+            found.append(each.get("id", ""))
+        elif each.tag == "nvpair" and (failure := FailureName.parse(name)) is not None:
+            found.append(failure.resource)
+        elif each.tag == "nvpair" and name.startswith(PROMOTION_SCORE):
+            found.append(name.removeprefix(PROMOTION_SCORE))
+    return found

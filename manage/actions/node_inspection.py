@@ -1,0 +1,54 @@
+"""Fetches live facts from a member, remote node or guest node, without ssh. The caller must be root on a member."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import msgspec
+
+from cib.document import Document
+from crmd.client import Client, ClientError
+from crmd.remote_access.credential_files import UnusableFile
+from crmd.remote_access.remote_node_certificates import member_context
+from crmd.remote_messages import INSPECTION_S, Inspect, Inspected
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.safe_decoding import from_json
+from manage.actions.node_commands import is_local_node
+from manage.actions.remote_node_requests import CONNECT_S, JoinedMachine, NoAnswer, ask_machine, joined_machines
+from manage.status.queries import active_nodes
+
+
+def inspect_node(document: Document, node: str, topic: str = "surroundings", question: bytes = b"") -> Inspected:
+    """Run the read-only program for a topic (see `crmd.daemon.inspector`) on a node. Raises ClientError.
+
+    A member of an earlier version ignores the topic and reports its surroundings, so validate the output.
+    """
+    machine = next((each for each in joined_machines(document) if each.name == node), None)
+    if machine is None:
+        with Client.connect() as client:
+            output = client.look_around(node, topic, question)
+        return Inspected(output.code, output.out, output.err)
+    request = Inspect(topic, question)
+    try:
+        return inspect_machine(machine, request)
+    except ClientError:
+        # A guest may be reachable only from its host, so try the member that holds the connection.
+        for member in (each for each in active_nodes(document.root, node) if not is_local_node(each)):
+            with suppress(ClientError, msgspec.MsgspecError), Client.connect() as client:
+                output = client.look_around(member, "relay", msgspec.json.encode((machine, request)))
+                return from_json(output.out, Inspected)
+        raise
+
+
+def inspect_machine(machine: JoinedMachine, request: Inspect) -> Inspected:
+    """Send an inspection from this member directly to a remote or guest node. Raises ClientError."""
+    try:
+        context = member_context(NodeDirectories.from_environment().config)
+    except UnusableFile as error:
+        text = "only root on a member that has the cluster's certificate can inspect a remote node"
+        raise ClientError(exit_codes.INSUFFICIENT_PRIVILEGES, text, (str(error),)) from error
+    try:
+        return ask_machine(context, machine, request, Inspected, INSPECTION_S + CONNECT_S)
+    except NoAnswer as error:
+        raise ClientError(exit_codes.TRY_AGAIN, str(error)) from error

@@ -1,0 +1,68 @@
+"""The certificate authority (CA) with which members and remote nodes authenticate each other."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from crmd.remote_access.credential_files import CA, CA_KEY
+from crmd.remote_access.remote_node_certificates import DIRECTORY, MACHINE, MEMBER
+from ipc import exit_codes
+from ipc.files.permissions import confine, make_directory
+from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
+from manage.common.atomic_files import write_atomically
+from manage.common.failure import Failure
+
+_ORGANISATION = "Pacekeeper remote nodes"
+_COMMON_NAME_BYTES_MAX = 64
+"""The maximum length of a certificate's common name. Source: RFC 5280, ub-common-name."""
+_END = b"-----END CERTIFICATE-----\n"
+
+
+def provide_authority(config: Path) -> None:
+    """Create the CA and the member certificate on this node if they are missing. Raises Failure."""
+    directory = config / DIRECTORY
+    if (directory / MEMBER).exists():
+        return
+    try:
+        make_directory(directory, 0o755)
+        confine(directory, 0o755)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {directory}: {error.strerror}") from None
+    if not ((directory / CA).exists() and (directory / CA_KEY).exists()):
+        ca, key = make_ca(_ORGANISATION)
+        write_atomically(directory / CA_KEY, key, 0o600)
+        write_atomically(directory / CA, ca, 0o644)
+    write_atomically(directory / MEMBER, _signed(directory, "member", server=False), 0o600)
+
+
+def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
+    """Issue a certificate for a remote node. Return its files by name and its fingerprint. Raises Failure."""
+    directory = config / DIRECTORY
+    own = _signed(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
+    newest, end, _ = _read(directory / CA).partition(_END)
+    return {CA: newest + end, MACHINE: own}, fingerprint(own)
+
+
+def create_replacement_ca(config: Path) -> tuple[str, dict[str, bytes]]:
+    """Create a replacement CA, and return its certificate and the new member files. Raises Failure.
+
+    The new CA file also contains the earlier CA certificates.
+    """
+    ca, key = make_ca(_ORGANISATION)
+    member = issue(ca, key, "member", server=False)
+    return ca.decode(), {CA_KEY: key, CA: ca + _read(config / DIRECTORY / CA), MEMBER: member}
+
+
+def _signed(directory: Path, name: str, *, server: bool) -> bytes:
+    try:
+        return issue(_read(directory / CA), _read(directory / CA_KEY), name, server=server)
+    except InvalidCertificate as error:
+        text = f"cannot sign a certificate with {directory / CA_KEY} ({error}): copy {directory} from another node"
+        raise Failure(exit_codes.CONFIG, text) from None
+
+
+def _read(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None

@@ -1,0 +1,31 @@
+"""Determine how much memory is available to this process."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ipc.text.integers import is_number
+
+
+def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup")) -> int:
+    """Return the bytes available to this process, limited by both system memory and its cgroup."""
+    found = [
+        int(line.split()[1]) * 1024
+        for line in _text(proc / "meminfo").splitlines()
+        if line.startswith("MemAvailable:")
+    ]  # fmt: skip
+    for line in _text(proc / "self/cgroup").splitlines():
+        if line.startswith("0::/"):
+            group = groups / line[4:]
+            most, now = _text(group / "memory.max").strip(), _text(group / "memory.current").strip()
+            if is_number(most) and is_number(now):
+                found.append(int(most) - int(now))
+    return min(found, default=1 << 40)
+
+
+def _text(path: Path) -> str:
+    """Return a file's content, or an empty string if it cannot be read."""
+    try:
+        return path.read_text(encoding="ascii")
+    except OSError:
+        return ""

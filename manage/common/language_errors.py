@@ -1,0 +1,69 @@
+"""Errors in crm configuration lines, with position markers and spelling suggestions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ipc.lazy_import import on_demand
+
+if TYPE_CHECKING:
+    import difflib
+else:
+    difflib = on_demand("difflib")
+
+
+class LanguageError(Exception):
+    """A configuration line is invalid, or the object that it defines cannot be created.
+
+    `subject` is the object type or command, such as "primitive". `start` and `end` locate the offending word in `line`;
+    `start` is negative if it is unknown. `syntax` marks errors that do not depend on the existing configuration. In a
+    bulk load, `about` is the parsed object that failed.
+    """
+
+    def __init__(
+        self,
+        subject: str,
+        message: str,
+        line: str = "",
+        start: int = -1,
+        end: int = -1,
+        syntax: bool = False,
+        about: object = None,
+        word: str = "",
+    ) -> None:
+        super().__init__(subject, message)
+        self.subject = subject
+        self.message = message
+        self.line = line
+        self.start = start
+        self.end = end
+        self.syntax = syntax
+        self.about = about
+        self.word = word
+        """The offending word. A caller that has the line uses it to set `start` and `end`."""
+
+    def __str__(self) -> str:
+        if not self.subject:
+            return self.message
+        return f"{'syntax in ' if self.syntax else ''}{self.subject}: {self.message}"
+
+    def pointer(self) -> list[str]:
+        """Return the line, shortened if it is long, and a second line with carets under the offending word."""
+        if self.start < 0:
+            return []
+        left = max(0, self.start - 50)
+        shown = self.line.replace("\t", " ").replace("\n", " ")[left : left + 100]
+        width = max(1, min(self.end, left + 100) - self.start)
+        return [f"  {shown}", "  " + " " * (self.start - left) + "^" * width]
+
+
+def did_you_mean(word: str, known: list[str] | tuple[str, ...]) -> str:
+    """Return `; did you mean 'x'?` for a unique completion or close match of `word`, or an empty string."""
+    longer = [name for name in known if word and name.lower().startswith(word.lower())]
+    if len(longer) == 1:
+        return f"; did you mean '{longer[0]}'?"
+    close = difflib.get_close_matches(word.lower(), [name.lower() for name in known], n=1, cutoff=0.6)
+    if not close:
+        return ""
+    original = next(name for name in known if name.lower() == close[0])
+    return f"; did you mean '{original}'?"

@@ -1,0 +1,58 @@
+"""List and restore the earlier configuration versions that this node has archived."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from pathlib import Path
+
+from msgspec import Struct
+
+from cib.disk.archive_listing import ArchivedCib, archived
+from cib.tree.xml import parse_xml
+from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.configuration.commit import touched_names
+from manage.configuration.load_files import load_xml
+from manage.configuration.working_copy import WorkingCopy
+
+
+class Checkpoint(Struct, frozen=True):
+    """An archived configuration version. Number 1 is the version just before the current one."""
+
+    number: int
+    version: str
+    written: str
+    """When and by whom this version was committed, if known."""
+    changed: tuple[str, ...]
+    """The objects that the next commit changed. Empty if it changed only attributes of the root element."""
+
+
+def read_archived_versions(directory: Path) -> tuple[ArchivedCib, ...]:
+    """Return the archived configurations, the current one first. Raises Failure if there is no earlier one."""
+    try:
+        found = archived(directory)
+    except OSError as error:
+        text = f"cannot read the earlier versions in {directory}: {error.strerror}"
+        raise Failure(exit_codes.ERROR, text) from None
+    if len(found) < 2:
+        raise Failure(exit_codes.ERROR, "there is no earlier version of the configuration on this node")
+    return found
+
+
+def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
+    """Return a checkpoint for each version except the current one."""
+    found = []
+    for number, (newer, older) in enumerate(pairwise(versions), 1):
+        between = WorkingCopy.between(*(parse_xml(Path(each.path).read_bytes()) for each in (older, newer)))
+        found.append(Checkpoint(number, older.version, older.written, tuple(touched_names(between))))
+    return found
+
+
+def load_version(copy: WorkingCopy, version: ArchivedCib) -> None:
+    """Load an archived configuration into a working copy, ready to be committed. Raises Failure."""
+    load_configuration_from(copy, Path(version.path).read_bytes(), version.path)
+
+
+def load_configuration_from(copy: WorkingCopy, data: bytes, name: str) -> None:
+    """Replace a working copy's configuration with the one in `data`. Raises Failure."""
+    load_xml(copy, data, name)

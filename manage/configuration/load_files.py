@@ -1,0 +1,98 @@
+"""Read configuration files in crm syntax or XML for loading into a working copy."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
+from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.common.language_errors import LanguageError
+from manage.configuration.load_objects import update_from_xml
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.keywords import is_object_word
+from manage.language.line_continuation import line_at, logical_lines
+from manage.language.objects import ConfigurationObject
+from manage.language.parse import parse_line
+
+
+def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace") -> None:
+    """Load a CIB into a working copy, updating objects or replacing the whole configuration. Raises Failure."""
+    source = configuration_of(data, name)
+    if method == "update":
+        update_from_xml(copy, source, [])
+        return
+    ours, theirs = copy.root.find("nodes"), source.find("nodes")
+    if ours is not None and theirs is not None and not len(theirs):
+        source.replace(theirs, clone(ours))  # `replace` keeps the nodes, which `save` may have left out
+    copy.replace_configuration(source)
+
+
+def configuration_of(data: bytes, name: str) -> Element:
+    """The `configuration` element of a document. Raises Failure."""
+    try:
+        element = parse_xml(data, name)
+    except MalformedXml as error:
+        raise Failure(exit_codes.ERROR, f"not well-formed XML: {error}") from None
+    source = element if element.tag == "configuration" else element.find("configuration")
+    if source is None:
+        wanted = "expected a <cib> or <configuration> element"
+        raise Failure(exit_codes.ERROR, f"{name}: {wanted}, found <{tag_of(element)}>")
+    strip_text(source)
+    return clone(source)
+
+
+_COMMANDS = ("commit", "verify", "configure", "exit", "quit", "bye", "end", "up", "cd", "modgroup", "delete", "erase",
+             "rename", "show", "save", "load")  # fmt: skip
+"""Shell commands that indicate that a file is a crm script, not a configuration."""
+
+
+_PARTS = ("params", "meta", "op", "operations", "utilization", "attributes", "rule")
+
+
+class LoadedObject(Struct, frozen=True):
+    """A parsed object with its line number and the comments above it."""
+
+    line: int
+    thing: ConfigurationObject
+    remarks: tuple[str, ...] = ()
+
+
+def parse_text(text: str, source: str) -> list[LoadedObject]:
+    """Parse a configuration in crm syntax. Raises a Failure that lists every invalid line."""
+    entries: list[LoadedObject] = []
+    remarks: list[str] = []
+    problems: list[str] = []
+    for number, line in logical_lines(text):
+        if line.lstrip().startswith("#"):
+            remarks.append(line.strip())
+            continue
+        if line.split()[0] in _COMMANDS:
+            way = f"to execute a file of commands, run 'crm configure <{source}'"
+            problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object: {way}")
+            continue
+        try:
+            entries.append(LoadedObject(number, parse_line(line), tuple(remarks)))
+        except LanguageError as error:
+            place = line_at(text, number, error.start)
+            hint = _hint(line[max(error.start, 0) : error.end], is_first=place == number)
+            problems += [f"{source}:{place}: {error}{hint}", *error.pointer()]
+        remarks = []
+    if problems:
+        sentence = f"{source} has syntax errors; nothing was loaded"
+        raise Failure(exit_codes.ERROR, sentence, tuple(problems))
+    if remarks and entries:
+        last = entries.pop()  # Attach trailing comments to the last object.
+        entries.append(LoadedObject(last.line, last.thing, (*last.remarks, *remarks)))
+    return entries
+
+
+def _hint(word: str, is_first: bool) -> str:
+    """Return a hint if a syntax error is probably caused by a missing or misplaced backslash."""
+    if word.startswith("\\"):
+        return " (a backslash continues a line only if it is the last character)"
+    if not is_first and is_object_word(word):
+        return " (the previous line ends in a backslash, so this line continues it)"
+    if is_first and (word in _PARTS or "=" in word):
+        return " (if this line continues the object above, end the previous line with a backslash)"
+    return ""

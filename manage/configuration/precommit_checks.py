@@ -1,0 +1,64 @@
+"""Pre-commit checks of a working copy: errors, removed running resources and the predicted actions."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from cib.checking.ignored_settings import check_ignored_settings
+from cib.document import Document
+from cib.errors import CibError
+from cib.tree.xml import Element
+from cib.values.reports import Report
+from manage.backend import Backend
+from manage.configuration.agents_check import as_warnings
+from manage.configuration.plan import format_step, interruptions, steps_of
+from manage.configuration.removed_while_running import removed_running_primitives
+from manage.configuration.verify import verify
+from manage.configuration.working_copy import WorkingCopy
+
+
+def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:
+    """Return the errors and warnings for a working copy, plus `agents`, the reports from `resources_check`.
+
+    With `since_base`, errors that predate the changes become warnings, and older warnings are omitted.
+    """
+    # The working copy is not a file, so line numbers would be meaningless.
+    reports = [report.at(0, report.column) for report in _reports(copy.cib)] + (agents or [])
+    if not since_base or not reports:
+        return reports
+    known = {(r.code, r.id, r.text) for r in _reports(copy.base)}
+    is_new = [(report.code, report.id, report.text) not in known for report in reports]
+    return [
+        report if new else as_warnings([report])[0]
+        for report, new in zip(reports, is_new, strict=True)
+        if new or report.severity == "error"
+    ]
+
+
+def _reports(cib: Element) -> list[Report]:
+    return [*verify(Document(cib)), *check_ignored_settings(cib)]
+
+
+def stopped_by(copy: WorkingCopy, backend: Backend) -> list[str]:
+    """Return the running resources that the working copy removes, except those deleted explicitly with force."""
+    return (
+        removed_running_primitives(copy.base, copy.root, copy.confirmed_removals) if backend.live else []
+    )  # a file runs nothing
+
+
+class Consequences(Struct, frozen=True):
+    """Descriptions of the actions that the cluster will take if a working copy is committed."""
+
+    plan: tuple[str, ...]
+    interruptions: tuple[str, ...]
+    """The planned actions that result from the changes and interrupt a running resource."""
+
+
+def consequences(copy: WorkingCopy) -> Consequences:
+    """Run the scheduler to predict the effects of a commit. An unusable configuration gives an empty result."""
+    try:
+        plan = steps_of(copy.document)
+    except CibError:
+        return Consequences((), ())
+    before = steps_of(Document(copy.base)) if plan else []
+    return Consequences(tuple(map(format_step, plan)), tuple(map(format_step, interruptions(plan, before))))

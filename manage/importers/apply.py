@@ -1,0 +1,64 @@
+"""Apply an import proposal: run its preflight checks, add its objects and install its files."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ipc import exit_codes
+from manage.actions.node_commands import command_error_text, put_file, run_on
+from manage.common.failure import Failure
+from manage.configuration.load_files import parse_text
+from manage.configuration.load_objects import load_objects
+from manage.configuration.sections import kind_with_article
+from manage.configuration.working_copy import WorkingCopy
+from manage.importers.proposal import NodeFile, Proposal, Requirement
+from manage.language.objects import Monitor, Node, Properties, RawXml
+from ocf.lib.system_programs import SYSTEM_PATH
+
+_ASK_S = _PUT_S = 60
+
+
+def apply_proposal(copy: WorkingCopy, proposal: Proposal) -> None:
+    """Add a proposal's objects atomically, without replacing existing ones. Raises Failure or LanguageError."""
+    entries = parse_text("\n".join(proposal.lines), "the generated configuration")
+    things = [entry.thing for entry in entries]
+    taken = [
+        f"  '{thing.id}' is {kind_with_article(there)}"
+        for thing in things
+        if not isinstance(thing, (Properties, Node, Monitor, RawXml)) and (there := copy.find(thing.id)) is not None
+    ]
+    if taken:
+        text = (
+            "nothing was imported, because these ids are in use. Unless the file was already imported, free "
+            "them with 'crm configure rename OLD NEW'"
+        )
+        raise Failure(exit_codes.ERROR, text, tuple(taken))
+    load_objects(copy, things, "update", [entry.remarks for entry in entries])
+
+
+def unmet_requirements(requirements: Sequence[Requirement]) -> list[str]:
+    """Run the preflight checks on the nodes, and return a message for each failed check or unreachable node."""
+    found: dict[str, list[str]] = {}
+    for node in dict.fromkeys(each.node for each in requirements if each.node):
+        own = [each for each in requirements if each.node == node]
+        # Run them in parallel, because some checks succeed only by timing out.
+        tests = (f"{{ {each.test}; }} </dev/null >/dev/null 2>&1 || echo {at} &" for at, each in enumerate(own))
+        (ran,) = run_on([node], ["sh"], _ASK_S, "\n".join([f"PATH=$PATH:{SYSTEM_PATH}", *tests, "wait", ""]).encode())
+        failed = [own[at].otherwise for at in sorted(int(word) for word in ran.out.split() if word.isdecimal())]
+        for text in [f"cannot run the preflight checks: {command_error_text(ran)}"] if ran.code else failed:
+            found.setdefault(text, []).append(node)
+    return [f"on {', '.join(dict.fromkeys(nodes))}: {text}" for text, nodes in found.items()]
+
+
+def put_files(files: Sequence[NodeFile], all_nodes: Sequence[str]) -> None:
+    """Write the files to all nodes. Raises Failure if any write fails."""
+    failed = [
+        f"  {result.node}: {file.path}: {command_error_text(result)}"
+        for file in files
+        for result in put_file(all_nodes, file.path, file.text.encode(), file.mode, _PUT_S)
+        if result.code
+    ]
+    if failed:
+        raise Failure(
+            exit_codes.ERROR, "nothing was committed, because files could not be written on some nodes", tuple(failed)
+        )

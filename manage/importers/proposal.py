@@ -1,0 +1,126 @@
+"""The input and result types of the importers, and the formatting of the import preview."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections.abc import Iterable
+from enum import Enum
+from itertools import groupby
+
+from msgspec import Struct
+
+from ipc import exit_codes
+from manage.common.failure import Failure
+from manage.language.secret_values import masked_text
+
+_WIDTH = 118
+_PASSWORD = re.compile(r"(?m)^((?:@\S+)?[ \t]*password[ \t]+).*")
+
+
+class Source(Struct, frozen=True):
+    """An input file. `node` is set if the user specified it as `NODE=FILE`."""
+
+    name: str
+    data: bytes
+    node: str = ""
+
+
+class Place(Struct, frozen=True, order=True):
+    """A position in an input file. Lines start at 1, and 0 means the whole file."""
+
+    file: str
+    line: int = 0
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.line}" if self.line else self.file
+
+
+class Verdict(Enum):
+    """How faithfully a setting was imported. The values are the preview's headings, in order."""
+
+    SAME = "Unchanged behaviour"
+    DIFFERS = "Differs"
+    NO_COUNTERPART = "Not imported (no equivalent)"
+    TO_DO = "Manual steps"
+
+
+class PreviewNote(Struct, frozen=True):
+    """A note in the import preview. `place` is its source position, or None for a general note."""
+
+    verdict: Verdict
+    place: Place | None
+    text: str
+
+
+class NodeFile(Struct, frozen=True):
+    """A file to install on all nodes for the imported objects."""
+
+    path: str
+    text: str
+    mode: int = 0o644
+
+
+class Requirement(Struct, frozen=True):
+    """A preflight check: a read-only shell command that must succeed on a node, and its error message."""
+
+    node: str
+    test: str
+    otherwise: str
+
+
+class Proposal(Struct, frozen=True):
+    """The result of an importer. Each item of `lines` is one object in crm syntax."""
+
+    lines: tuple[str, ...]
+    remarks: tuple[PreviewNote, ...] = ()
+    files: tuple[NodeFile, ...] = ()
+    requirements: tuple[Requirement, ...] = ()
+
+
+class NotImported(Failure):
+    """The files cannot be imported. Each cause is reported with its file position."""
+
+    def __init__(self, *causes: tuple[Place, str]) -> None:
+        lines = tuple(dict.fromkeys(f"{place}: {_masked(text)}" for place, text in causes))
+        if len(lines) == 1:
+            super().__init__(exit_codes.DATA_ERROR, f"{lines[0]}; nothing was imported")
+        else:
+            super().__init__(exit_codes.DATA_ERROR, f"nothing was imported because of {len(lines)} errors", lines)
+
+
+def format_preview_notes(proposal: Proposal) -> str:
+    """Format a proposal's files and notes as comments, so that the whole preview remains loadable."""
+    lines: list[str] = []
+    for file in proposal.files:
+        lines += ["", f"{file.path}, on all nodes:"]
+        lines += [f"  | {line}" for line in _masked(file.text).splitlines()]
+    for verdict in Verdict:
+        places: dict[str, dict[Place, None]] = {}
+        for remark in proposal.remarks:
+            if remark.verdict is verdict:
+                places.setdefault(remark.text, {}).update({remark.place: None} if remark.place else {})
+        lines += ["", f"{verdict.value}:"] if places else []
+        for text, where in places.items():
+            sentence = f"{text} ({_places(where)})" if where else text
+            lines += textwrap.wrap(
+                sentence,
+                _WIDTH,
+                initial_indent="  - ",
+                subsequent_indent="    ",
+                break_long_words=False,
+                break_on_hyphens=False,
+            )
+    return "".join(f"# {line}".rstrip() + "\n" for line in lines)
+
+
+def _masked(text: str) -> str:
+    """Mask any passwords in text from an imported file."""
+    return masked_text(_PASSWORD.sub(r"\1******", text))
+
+
+def _places(places: Iterable[Place]) -> str:
+    """Format file positions as `a.conf:3, 7; b.conf:4`."""
+    by_file = groupby(sorted(places), key=lambda place: place.file)
+    found = ((file, ", ".join(str(place.line) for place in own if place.line)) for file, own in by_file)
+    return "; ".join(f"{file}:{lines}" if lines else file for file, lines in found)

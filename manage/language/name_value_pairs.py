@@ -1,0 +1,62 @@
+"""Validate the NAME=VALUE pairs of attribute sets."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from itertools import pairwise
+
+from cib.catalogue.cluster_options import OPTION_BY_NAME
+from cib.catalogue.resource_meta import META_BY_NAME
+from manage.common.language_errors import did_you_mean
+from manage.language.objects import Pair
+from manage.language.terminals import KEYWORDS
+
+_FLAG = re.compile(r"[A-Za-z_][\w.\-]*$")
+_KEYWORDS = frozenset(word for words in KEYWORDS.values() for word in words)
+_NODE_HEALTH = "#health"
+"""The only allowed prefix with `#` for a node attribute name. Any other `#` starts a comment."""
+
+
+def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
+    """Remove duplicate names, keeping the last value at the position of the first."""
+    found: dict[tuple[str, str], Pair] = {}
+    for pair in pairs:
+        found[(pair.name, pair.reference)] = pair
+    return tuple(found.values())
+
+
+def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
+    """Return why a pair is invalid after `before` in a `keyword` set, or an empty string.
+
+    A bare name is allowed as an agent flag such as `verbose`. It is rejected after another bare name or after `NAME=`,
+    where it is probably a comment or a value with a stray space.
+    """
+    if pair.reference:
+        return ""
+    if pair.name.startswith("#") and not (keyword == "attributes" and pair.name.startswith(_NODE_HEALTH)):
+        return f"'{pair.name}' cannot be a name: a comment must be on its own line"
+    if pair.value is not None:
+        return ""
+    if not _FLAG.match(pair.name) or not _can_lack_value(keyword, pair.name):
+        return f"'{pair.name}' is not allowed here: expected NAME=VALUE"
+    if keyword == "params" and before is not None and not before.value and not before.reference:
+        meant = did_you_mean(before.name, sorted(_KEYWORDS))
+        return f"'{pair.name}' cannot follow '{before.name}', which has no value: expected NAME=VALUE{meant}"
+    return ""
+
+
+def _can_lack_value(keyword: str, name: str) -> bool:
+    """Return whether a name may appear without a value: any parameter, or a known option, as found in existing CIBs."""
+    if keyword == "property":
+        return name in OPTION_BY_NAME
+    return keyword == "params" or (keyword in ("meta", "rsc_defaults") and name in META_BY_NAME)
+
+
+def can_be_written(keyword: str, pairs: tuple[Pair, ...]) -> bool:
+    """Return whether the pairs survive a round trip through crm syntax."""
+    if last_of_each(pairs) != pairs or any("=" in pair.name or pair.name.startswith(("$", "@")) for pair in pairs):
+        return False
+    if any(pair.value is None and pair.name.lower() in _KEYWORDS for pair in pairs):
+        return False
+    return not any(pair_error(keyword, pair, before) for before, pair in pairwise((None, *pairs)) if pair is not None)

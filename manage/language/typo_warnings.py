@@ -1,0 +1,109 @@
+"""Warn about probable mistakes in valid configuration lines, such as misspelt names."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from difflib import get_close_matches
+
+from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.resource_meta import META_BY_NAME as known
+from cib.catalogue.resource_meta import RESOURCE_META
+from manage.language.objects import AttributeSet, ConfigurationObject, Container, Operations, Primitive, Properties
+from manage.language.paste_errors import typographic_quote
+
+_KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "op_meta", "rule")
+
+_PLACEHOLDER = re.compile(r"<[^<>]*[^<>/]>$")
+"""Matches a placeholder such as `<address>` that was copied from a manual."""
+
+_OPERATIONS = ("monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload",
+               "reload-agent", "validate-all", "meta-data")  # fmt: skip
+
+
+def warnings_for_object(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
+    """Return warnings about probable typos and omissions in an object.
+
+    `is_typed` means the line is still incomplete.
+    """
+    if isinstance(thing, Properties):
+        # Unknown cluster properties are reported by the commit check instead.
+        unknown = [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
+        return unknown + _check_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
+    sets: list[AttributeSet] = []
+    warnings: list[str] = []
+    if isinstance(thing, Container):
+        sets += thing.sets
+    elif isinstance(thing, Primitive):
+        for part in thing.parts:
+            if isinstance(part, Operations):
+                warnings += _unknown_operations(thing.id, part)
+                warnings += [] if thing.template or is_typed else _check_monitor_interval(thing.id, part)
+                warnings += _check_quotes(thing.id, (given for each in part.operations for given in each.attributes))
+                sets += [content for operation in part.operations for content in operation.sets]
+            else:
+                sets.append(part)
+    for content in sets:
+        warnings += _check_quotes(thing.id, ((pair.name, pair.value) for pair in content.pairs))
+        if content.keyword == "meta":
+            warnings += _unknown_meta(thing.id, content)
+        for pair in content.pairs:
+            if _PLACEHOLDER.match(pair.value or ""):
+                warnings.append(
+                    f"{pair.name} of '{thing.id}' is the placeholder {pair.value}: replace it with the real value"
+                )
+            close = get_close_matches(pair.name.lower(), _KEYWORDS, n=1, cutoff=0.75) if pair.value is None else []
+            if close and not pair.reference:
+                warnings.append(
+                    f"'{pair.name}' in '{thing.id}' is parsed as a name without a value; did you mean '{close[0]}'?"
+                )
+    return warnings
+
+
+def _check_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> list[str]:
+    """Warn about typographic quotes in values. The message omits the value, which may be a password."""
+    return [
+        f"the value of {name} in '{identifier}' contains a literal {sign}: to quote a value, use \""
+        for name, value in values
+        if (sign := typographic_quote(value or ""))
+    ]
+
+
+def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
+    """Warn about operation names that resemble standard ones. Other names may be specific to the agent."""
+    return [
+        f"'{name}' in '{identifier}' is not a standard operation; did you mean '{close[0]}'?"
+        for name in (operation.name for operation in operations.operations)
+        if name not in _OPERATIONS and (close := get_close_matches(name, _OPERATIONS, n=1, cutoff=0.75))
+    ]
+
+
+def _check_monitor_interval(identifier: str, operations: Operations) -> list[str]:
+    """Warn if none of a resource's monitors has an interval, so that the resource is only probed."""
+    intervals = [dict(each.attributes).get("interval", "") for each in operations.operations if each.name == "monitor"]
+    if not intervals or any(interval.strip("0sm") for interval in intervals):
+        return []
+    return [f"the monitor of '{identifier}' has no interval, so failures go unnoticed: add interval=10s"]
+
+
+def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
+    """Warn about meta attributes that resemble standard ones. Other names may be meant for an agent or tool."""
+    warnings = []
+    for pair in content.pairs:
+        close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
+        if close and pair.name.replace("_", "-") not in known:
+            warnings.append(f"the cluster does not know the meta attribute '{pair.name}' of '{identifier}'; "
+                        f"did you mean '{close[0]}'?")  # fmt: skip
+    return warnings
+
+
+def _unknown_names(kind: str, thing: Properties) -> list[str]:
+    """Warn about defaults whose names resemble standard options. Other names may be meant for custom tools."""
+    settings = {"rsc_defaults": RESOURCE_META, "op_defaults": OPERATION_ATTRIBUTES}.get(thing.keyword, ())
+    known = [setting.name for setting in settings]
+    warnings = []
+    for pair in thing.content.pairs:
+        close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
+        if close and pair.name.replace("_", "-") not in known:
+            warnings.append(f"the cluster does not know the {kind} '{pair.name}'; did you mean '{close[0]}'?")
+    return warnings

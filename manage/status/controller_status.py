@@ -1,0 +1,64 @@
+"""Fetches the status information that is not in the CIB: the controller's notices and the fencing history."""
+
+from __future__ import annotations
+
+import time
+
+from crmd.client_errors import ClientError
+from crmd.messages import FenceRecord
+from ipc.status_notices import Topic
+from ipc.version import NAME, VERSION
+from manage.backend import Backend, BackendError
+from manage.status.model import UNKNOWN, ClusterStatus, FencingView
+from manage.status.pending_actions import describe_pending
+
+
+class ControllerStatus:
+    """The controller's notices and its fencing history, newest first."""
+
+    __slots__ = ("advice", "fencing", "stack", "topics")
+
+    def __init__(
+        self, advice: list[str], fencing: list[FencingView], stack: str = NAME, topics: tuple[Topic, ...] = ()
+    ) -> None:
+        self.advice, self.fencing, self.stack = advice, fencing, stack
+        self.topics = dict(zip(advice, topics, strict=False))
+
+    def merge_into(self, status: ClusterStatus) -> None:
+        """Add this information to a status that was read from the CIB.
+
+        Also fill in a missing stack name and version, which a lone node may not have written to the CIB yet.
+        """
+        status.advice = list(dict.fromkeys([*self.advice, *status.advice]))
+        status.topics = status.topics | self.topics
+        status.fencing = self.fencing
+        status.is_known = bool(status.summary.coordinator.name)
+        status.activity = describe_pending(status, int(time.time()))
+        if status.summary.stack == UNKNOWN:
+            status.summary.stack = self.stack
+        if status.summary.coordinator.version == UNKNOWN:
+            status.summary.coordinator.version = VERSION
+
+
+def query_controller_status(backend: Backend) -> ControllerStatus | None:
+    """Query the controller, or return None if the backend is a file. Raises BackendError."""
+    if not backend.live:
+        return None
+    client = backend.client()
+    try:
+        state = client.state()
+        stack = "corosync" if state.node_ids else NAME
+        return ControllerStatus(list(state.advice), fencing_views(client.fence_history()), stack, state.topics)
+    except ClientError as error:
+        raise BackendError(error.rc, error.text, error.details) from error
+
+
+def fencing_views(records: tuple[FenceRecord, ...]) -> list[FencingView]:
+    """Convert fencing records to the status model."""
+    return [
+        FencingView(
+            r.target, r.action, r.state, r.origin, r.executed_by, r.client, r.device, r.reason, r.completed_at,
+            r.asked_at, r.why,
+        )
+        for r in records
+    ]  # fmt: skip

@@ -1,0 +1,46 @@
+"""Buffers recent cluster events for clients that connect or reconnect."""
+
+from __future__ import annotations
+
+from cib.document import Document
+from cib.errors import CibError
+from cib.patches.patch import Patch
+from manage.status.patch_events import News, events_in_patch
+
+_KEPT_MAX = 50
+LASTS_S = 600
+_PATCH_BYTES_MAX = 64 << 10
+"""Larger patches are skipped to keep event extraction fast. Their effects appear in the next full status."""
+
+
+class RecentEvents:
+    """A buffer of numbered events, from which a client can resume. One thread may read while another writes."""
+
+    def __init__(self) -> None:
+        self.names = Document.from_bytes(b"<cib/>")
+        """A document for looking up node names. It may be replaced, but must not be modified."""
+        self.count = 0
+        self._kept: tuple[News, ...] = ()
+
+    def record_patch(self, patch: bytes, at: int) -> None:
+        """Record the events in a patch.
+
+        An invalid patch is ignored, because the code that applies it reports the error.
+        """
+        if len(patch) > _PATCH_BYTES_MAX:
+            return
+        try:
+            found = events_in_patch(Patch.from_xml(patch), self.names, at)
+        except CibError:
+            return
+        self._kept = (*self._kept, *found)[-_KEPT_MAX:]
+        self.count += len(found)
+
+    def since(self, count: int) -> list[News]:
+        """Return the buffered events that were recorded after the first `count` events."""
+        fresh = min(self.count - count, len(self._kept))
+        return list(self._kept[-fresh:]) if fresh > 0 else []
+
+    def latest(self, now: int) -> tuple[News, ...]:
+        """Return the events of the last `LASTS_S` seconds, newest first."""
+        return tuple(each for each in reversed(self._kept) if each.at > now - LASTS_S)

@@ -1,0 +1,168 @@
+"""Finds the resources that should be running but are not, and groups them by cause."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from msgspec import Struct
+
+from cib.values.attribute_names import base_name
+from manage.common.remedy import Remedy, advise
+from manage.simulation.inactive_resources import PLANNED, InactiveReason
+from manage.status.model import ClusterStatus, FailureView, ResourceView
+from manage.status.resource_location import primitive_names
+from pengine.explain.explanation_types import FAILURE_KINDS
+
+_SHOWN_MAX = 5
+
+
+class StoppedResources(Struct, frozen=True):
+    """Resources that cannot run for the same reason. The directly affected resource comes first in `names`."""
+
+    names: tuple[str, ...]
+    text: str
+    remedy: Remedy | None
+    kind: str = ""
+    """The kind of the reason (see `pengine.explain.explanation_types.Reason`), or PLANNED."""
+    last: int = 0
+    """The time of the last failure in seconds since the epoch, or 0 if the cause is not a failure."""
+    summary: str = ""
+    cause: str = ""
+    """The reason. `text` combines `summary` and `cause`."""
+
+    @property
+    def for_quorum(self) -> bool:
+        """Whether the cause is the loss of quorum."""
+        return self.kind in ("no-quorum", "quorum-freeze")
+
+
+def names_to_explain(status: ClusterStatus) -> list[str]:
+    """Return the IDs of the resources that are blocked, or are stopped although they should be running."""
+    return list(dict.fromkeys(name for resource in status.resources for name, _ in _stopped_or_blocked(resource)))
+
+
+def stopped_by_cause(status: ClusterStatus, why: Mapping[str, InactiveReason]) -> list[StoppedResources]:
+    """Group the stopped and blocked resources by root cause. `why` holds the known reason for each resource."""
+    blocked = dict(pair for resource in status.resources for pair in _stopped_or_blocked(resource))
+    groups: dict[tuple[str, str], list[str]] = {}
+    for name in blocked:
+        root = _root(name, why)
+        known = why.get(root)
+        shared = known is not None and known.kind in _CLUSTER_WIDE_REASONS
+        groups.setdefault((known.kind if known is not None and shared else "", "" if shared else root), []).append(name)
+    return [
+        _describe_stopped(status, kind, root or names[0], names, blocked, why) for (kind, root), names in groups.items()
+    ]
+
+
+_CLUSTER_WIDE_REASONS = frozenset({"no-quorum", "quorum-freeze", "no-fence-device", "stop-all", "maintenance-mode"})
+"""The kinds of reason that apply to the whole cluster."""
+
+
+def _describe_stopped(
+    status: ClusterStatus,
+    kind: str,
+    root: str,
+    names: list[str],
+    blocked: dict[str, bool],
+    why: Mapping[str, InactiveReason],
+) -> StoppedResources:
+    others = [name for name in names if name != root]
+    reason = why.get(root)
+    failure = _newest_failure_within(status, root) if reason is not None and reason.kind in FAILURE_KINDS else None
+    last = (failure.last_change or 0) if failure is not None else 0
+
+    def idle(summary: str, cause: str, way: Remedy | None, kind: str = "") -> StoppedResources:
+        return StoppedResources(
+            (root, *others), f"{summary}: {cause}" if cause else summary, way, kind, last, summary, cause
+        )
+
+    if kind:
+        assert reason is not None
+        return idle(
+            f"{listed(names)} {'are' if len(names) > 1 else 'is'} not running", reason.text, reason.remedy, kind
+        )
+    waiting = f", and {listed(others)} {'wait' if len(others) > 1 else 'waits'} for it" if others else ""
+    state = f"{root} is blocked{waiting}" if blocked.get(root) else f"{root} is not running{waiting}"
+    if blocked.get(root) and failure is not None:
+        risk = f"If {root} still runs on {failure.node}, a second copy can corrupt its data."
+        way = advise(
+            "Make sure that it is stopped there, then clear the failure", "crm resource cleanup", root, risk=risk
+        )
+        return idle(state, f"its {failure.task} failed on {failure.node}: {failure_cause(failure)}", way)
+    if reason is None:
+        return idle(
+            state, "the cluster will not start, stop or recover it" if blocked.get(root) else "", show_reason(root)
+        )
+    first = f"; in progress: {'; '.join(status.activity)}" if reason.kind == PLANNED and status.activity else ""
+    way = reason.remedy or show_reason(root)
+    if failure is not None and any(line not in failure.reason for line in failure.error_lines):
+        way = show_failures(root)
+    return idle(state, f"{reason.text}{first}", way, reason.kind)
+
+
+def show_reason(resource: str) -> Remedy:
+    """Return the advice to read the scheduler's explanation."""
+    return advise("Show the reason", "crm explain", resource)
+
+
+def show_failures(resource: str) -> Remedy:
+    """Return the advice to read the failed operations and their error output."""
+    return advise("Show the error output", "crm resource failures", resource)
+
+
+def _newest_failure_within(status: ClusterStatus, resource: str) -> FailureView | None:
+    names = primitive_names(status.resources, resource)
+    failures = (each for each in status.failures if base_name(each.resource) in names)
+    return max(failures, key=lambda each: each.last_change or 0, default=None)
+
+
+def newest_failure(status: ClusterStatus, resource: str, node: str = "") -> FailureView | None:
+    """Return the most recent failed operation of a resource, on `node` if given."""
+    mine = [each for each in status.failures if each.resource == resource and node in ("", each.node)]
+    return max(mine, key=lambda each: each.last_change or 0, default=None)
+
+
+def failure_cause(failure: FailureView) -> str:
+    """Return the agent's exit reason for a failure, or else a description of its exit code or status."""
+    return failure.reason or (failure.rc_text if failure.status_code == 0 else failure.status)
+
+
+def _root(name: str, why: Mapping[str, InactiveReason]) -> str:
+    """Return the resource at the end of the dependency chain that `name` is waiting for."""
+    seen = {name}
+    while name in why and why[name].behind and why[name].behind not in seen:
+        name = why[name].behind
+        seen.add(name)
+    return name
+
+
+def _stopped_or_blocked(resource: ResourceView) -> Iterator[tuple[str, bool]]:
+    """Yield (ID, is_blocked) for each part of a resource that is blocked or unexpectedly stopped."""
+    if _is_not_run(resource):
+        return  # The configuration check reports this case.
+    if resource.disabled:
+        # A disabled resource is a problem only if it is blocked, because it may still be running.
+        yield from ((primitive.id, True) for primitive in resource.primitives() if primitive.blocked)
+        return
+    if resource.kind in ("clone", "bundle"):
+        if not any(child.is_active(everything=True) or child.pending for child in resource.children):
+            yield resource.id, False
+        return
+    for primitive in resource.primitives():
+        if primitive.not_run:
+            continue
+        if primitive.blocked:
+            yield primitive.id, True
+        elif not primitive.disabled and not primitive.nodes and not primitive.pending:
+            yield primitive.id, False
+
+
+def _is_not_run(resource: ResourceView) -> bool:
+    return bool(resource.not_run or (resource.children and all(_is_not_run(child) for child in resource.children)))
+
+
+def listed(names: list[str]) -> str:
+    """Join names as `a, b and c`, abbreviating a long list."""
+    shown = names if len(names) <= _SHOWN_MAX + 1 else [*names[:_SHOWN_MAX], f"{len(names) - _SHOWN_MAX} more"]
+    return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])} and {shown[-1]}"

@@ -1,0 +1,31 @@
+"""Run ip(8), for parameters that users write in its syntax."""
+
+import os
+import subprocess
+
+from ocf.agent import Exit, fail
+from ocf.lib.system_programs import SYSTEM_PATH
+
+
+def ip(*words: str) -> "subprocess.CompletedProcess[str]":
+    """Run ip(8) without checking its exit status. Raise AgentError if it is not installed."""
+    try:
+        return subprocess.run(
+            ["ip", *words],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            env={"PATH": f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}".lstrip(":"), "LC_ALL": "C"},
+            check=False,
+        )
+    except FileNotFoundError:
+        fail(Exit.NOT_INSTALLED, "the program ip is not installed (Debian, SUSE: iproute2; Fedora, RHEL: iproute)")
+
+
+def change(*words: str, harmless: tuple[str, ...] = ()) -> bool:
+    """Run ip and return whether it succeeded. Raise AgentError unless its error contains a `harmless` text."""
+    done = ip(*words)
+    if done.returncode and not any(text in done.stderr for text in harmless):
+        fail(Exit.GENERIC, f"ip {' '.join(words)}: {done.stderr.strip().partition(chr(10))[0]}")
+    return done.returncode == 0

@@ -1,0 +1,103 @@
+"""List and remove mounts in all mount namespaces of the machine.
+
+Containers and sandboxed services get copies of the mounts that existed when they started. A copy can survive the
+unmounting of the original and keep the device in use.
+"""
+
+import ctypes
+import os
+from dataclasses import dataclass
+from pathlib import Path
+
+from ocf.lib import call_timeouts
+from ocf.lib.mounts import Mount, read_mounts
+
+_OURSELVES = "self"
+_CLONE_NEWNS = 0x00020000
+_UMOUNT_NOFOLLOW = 8
+_LIMIT_S = 10.0
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+@dataclass(frozen=True, slots=True)
+class MountTable:
+    """The mount table as one process sees it."""
+
+    process: str
+    """The process id, or `self` for the agent's own table."""
+    namespace: str
+    """The mount namespace, as named by /proc/PID/ns/mnt."""
+    mounts: tuple[Mount, ...]
+
+    @property
+    def is_ours(self) -> bool:
+        """Whether this is the table of the agent's own namespace."""
+        return self.process == _OURSELVES
+
+    @property
+    def may_kill_processes(self) -> bool:
+        """Whether the namespace's processes may be killed to free its mounts: it is neither the agent's nor init's."""
+        try:
+            return not self.is_ours and self.namespace != os.readlink("/proc/1/ns/mnt")
+        except OSError:
+            return False
+
+    def receives_unmount(self, mount: Mount) -> bool:
+        """Return whether unmounting the original mount propagates to this copy."""
+        return any(parent.number == mount.parent and parent.passes_on for parent in self.mounts)
+
+    def __str__(self) -> str:
+        """Return a phrase that identifies the namespace, to follow a directory name in a message."""
+        return "" if self.is_ours else f" in the mount namespace of process {describe(int(self.process))}"
+
+
+def all_mount_tables() -> list[MountTable]:
+    """Return the agent's own mount table, followed by one for each root directory in each other namespace."""
+    own = os.readlink("/proc/self/ns/mnt")
+    views = [MountTable(_OURSELVES, own, tuple(read_mounts()))]
+    seen = set()
+    for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdigit()):
+        try:
+            namespace = os.readlink(f"/proc/{pid}/ns/mnt")
+            if namespace == own:
+                continue
+            place = namespace, os.readlink(f"/proc/{pid}/root")
+            if place not in seen:
+                views.append(MountTable(str(pid), namespace, tuple(read_mounts(str(pid)))))
+                seen.add(place)
+        except OSError:
+            continue  # the process has exited or is a kernel thread
+    return views
+
+
+def unmount_in_namespace(view: MountTable, directory: str) -> str:
+    """Unmount a directory in another namespace. Return an error message, or "" on success.
+
+    This uses the system call directly, because a container may not have the umount command.
+    """
+    said = call_timeouts.call_in_child(lambda: _unmount_in(view.process, directory), _LIMIT_S)
+    return "the system call failed or timed out" if said is None else said
+
+
+def _unmount_in(process: str, directory: str) -> str:
+    """Enter a process's mount namespace and unmount a directory.
+
+    Call this only in a disposable child, because it does not leave the namespace again.
+    """
+    namespace = os.open(f"/proc/{process}/ns/mnt", os.O_RDONLY)
+    root = os.open(f"/proc/{process}/root", os.O_PATH)
+    if _libc.setns(namespace, _CLONE_NEWNS) != 0:
+        return os.strerror(ctypes.get_errno())
+    os.fchdir(root)
+    os.chroot(".")
+    if _libc.umount2(os.fsencode(directory), _UMOUNT_NOFOLLOW) != 0:
+        return os.strerror(ctypes.get_errno())
+    return ""
+
+
+def describe(pid: int) -> str:
+    """Return a process's id and name, for use in messages."""
+    try:
+        return f"{pid} ({Path(f'/proc/{pid}/comm').read_text(encoding='utf-8', errors='replace').strip()})"
+    except OSError:
+        return str(pid)

@@ -1,0 +1,150 @@
+"""Preserve the list of NFSv3 lock holders across a failover, and notify them to reclaim their locks.
+
+statd keeps one file per client in `sm`. Clients in `sm.bak` still have to be notified. A client accepts a notification
+only from the address that it mounted. See statd(8) and sm-notify(8).
+"""
+
+import os
+import re
+import shutil
+from collections.abc import Sequence
+from ipaddress import ip_address
+from pathlib import Path
+from signal import SIGKILL, SIGTERM
+
+from ocf import processes
+from ocf.agent import Call, Exit, fail
+from ocf.lib.system_programs import run
+
+STATE = Path("/var/lib/nfs")
+HOST = re.compile(r"[\w:][\w.:-]*", re.ASCII)
+_HOLDING, _PENDING = "sm", "sm.bak"
+_BY_ADDRESS = "notify"
+"""The directory that holds one sm-notify state directory per source address.
+
+In statd's own directory, sm-notify would also remove the files of clients that connected after the start, and statd
+would not write them again.
+"""
+_HOSTS = Path("/etc/hosts")
+_SYSTEM_NOTIFY_PIDFILE = Path("/run/sm-notify.pid")
+
+
+def addresses_of(call: Call, parameter: str) -> list[str]:
+    """Return the IP addresses or host names listed in a parameter. Raise AgentError for an invalid entry."""
+    found = call.text(parameter).replace(",", " ").split()
+    for address in found:
+        if not HOST.fullmatch(address):
+            fail(Exit.NOT_CONFIGURED, f"parameter {parameter}: {address!r} is not an IP address or host name")
+    return found
+
+
+def statd_directory() -> Path:
+    """Return statd's state directory, which differs between distributions."""
+    return STATE / "statd" if (STATE / "statd").is_dir() else STATE
+
+
+def defer_notification() -> None:
+    """Queue the lock holders for notification and suppress the system's sm-notify. Call this before the server starts.
+
+    The system's sm-notify would send from the node's own address and then discard the client list. If it found no
+    clients, it would end the grace period. It does nothing if its pid file exists.
+    """
+    save_clients()
+    for file in (statd_directory() / _HOLDING).iterdir():
+        file.unlink()
+    _SYSTEM_NOTIFY_PIDFILE.touch()
+
+
+def save_clients() -> None:
+    """Save the list of lock holders. Call this before the server stops, because stopping clears statd's list."""
+    _copy_files(statd_directory() / _HOLDING, statd_directory() / _PENDING)
+
+
+def make_directories(directory: Path, owner: os.stat_result) -> None:
+    """Create the directories for statd and sm-notify and set their owner, whose uid may differ between nodes."""
+    for name in (_HOLDING, _PENDING):
+        (directory / name).mkdir(parents=True, exist_ok=True)
+    (directory / "state").touch()
+    for path in (directory / _HOLDING, directory / _PENDING, directory / "state", *directory.glob("sm*/*")):
+        os.chown(path, owner.st_uid, owner.st_gid)
+
+
+def owner() -> os.stat_result:
+    """Return the stat result that identifies statd's user on this node. Raise AgentError if it is not installed."""
+    try:
+        return (statd_directory() / _HOLDING).stat()
+    except FileNotFoundError:
+        packages = "Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils"
+        fail(Exit.NOT_INSTALLED, f"{statd_directory() / _HOLDING} does not exist. Install NFS ({packages})")
+
+
+def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:
+    """Start sm-notify for each source address, or for the node's own address if none is given."""
+    stop_notification()
+    untold, user = statd_directory() / _PENDING, owner()
+    directories = {address: STATE / _BY_ADDRESS / (address or "node") for address in addresses or [""]}
+    for directory in directories.values():
+        make_directories(directory, user)
+        os.chown(directory, user.st_uid, user.st_gid)
+        _copy_files(untold, directory / _PENDING)
+    for file in untold.iterdir():
+        file.unlink()
+    for address, directory in directories.items():
+        command = ["sm-notify", "-f", *options, "-P", str(directory)]
+        run(_with_source_address(address, directory, command) if address else command, "cannot notify the NFS clients")
+
+
+def _with_source_address(address: str, directory: Path, command: Sequence[str]) -> list[str]:
+    """Return the sm-notify command for a source address.
+
+    The program rejects an address without a host name, so it gets a private /etc/hosts in which the address is its own
+    name.
+    """
+    try:
+        ip_address(address)
+    except ValueError:
+        return [*command, "-v", address]
+    hosts = directory / "hosts"
+    hosts.write_bytes(_HOSTS.read_bytes() + f"\n{address} {address}\n".encode())
+    seeing = f'mount --bind "$0" {_HOSTS} && exec "$@"'
+    return ["unshare", "--mount", "--propagation", "slave", "sh", "-c", seeing, str(hosts), *command, "-v", address]
+
+
+def stop_notification() -> None:
+    """Terminate sm-notify processes that are still retrying, because they keep the shared disk busy.
+
+    The files of unreachable clients remain for the next start.
+    """
+    found = [
+        processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and _is_our_notifier(int(name))
+    ]
+    if left := processes.end([each for each in found if each is not None], [(SIGTERM, 2.0), (SIGKILL, 5.0)]):
+        fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
+
+
+def _is_our_notifier(pid: int) -> bool:
+    try:
+        is_program = processes.program_of(pid).endswith("/sm-notify")
+        return is_program and bytes(STATE / _BY_ADDRESS) in Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return False
+
+
+def _copy_files(source: Path, target: Path) -> None:
+    for file in source.iterdir():
+        try:
+            user = file.stat()
+            shutil.copy(file, target)
+        except FileNotFoundError:  # statd has just removed the client
+            continue
+        os.chown(target / file.name, user.st_uid, user.st_gid)
+        _fsync(target / file.name)
+    _fsync(target)
+
+
+def _fsync(path: Path) -> None:
+    handle = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(handle)
+    finally:
+        os.close(handle)

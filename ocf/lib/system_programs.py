@@ -1,0 +1,49 @@
+"""Run a system program from an agent, and turn its error message into the exit reason."""
+
+import subprocess
+from collections.abc import Sequence
+
+from ocf.agent import Exit, fail
+from ocf.lib.program_output import read_until_exit
+
+SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_PROGRAM_S = 600.0
+"""A fallback timeout for running a program. The action's own timeout normally expires much earlier."""
+
+
+def run(command: Sequence[str], wrong: str) -> str:
+    """Run a program, which may daemonise, and return its output.
+
+    On failure, raise AgentError with the prefix `wrong` and the program's error message.
+    """
+    try:
+        process = subprocess.Popen(
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env={"PATH": SYSTEM_PATH, "LANG": "C"},
+            cwd="/",
+        )
+    except OSError as error:
+        fail(Exit.NOT_INSTALLED, f"{command[0]}: {error.strerror}")
+    with process:
+        try:
+            text = read_until_exit(process, b"", _PROGRAM_S)[0].decode(errors="replace")
+        except subprocess.TimeoutExpired:
+            process.kill()
+            fail(Exit.GENERIC, f"{wrong}: timed out after {_PROGRAM_S:g} s")
+    code = process.returncode
+    if code:
+        fail(Exit.GENERIC, f"{wrong}: {_error_line(text) or f'exit code {code}'}")
+    return text
+
+
+def _error_line(text: str) -> str:
+    """Extract the most informative error line from a program's output.
+
+    Web servers append a summary to their errors, and Apache splits an error over two lines.
+    """
+    lines = [line for line in text.replace(":\n", ": ").splitlines() if line.strip() and "AH00558" not in line]
+    telling = [line for line in lines if "[emerg]" in line or "rror" in line or "could not" in line]
+    return (telling or lines or [""])[0].strip()

@@ -1,0 +1,321 @@
+"""Stop a Filesystem resource. The stop succeeds only when its mounts are gone from every mount namespace.
+
+For a filesystem on a block device, the resource owns every mount of the subtree that it mounts, but not, for example,
+another subvolume. For NFS, tmpfs, bind mounts and the system's own disks, it owns only the mount on its directory and
+the copies of that mount in other namespaces.
+
+The mount on the resource's directory is removed last, so that a repeated stop can still identify the remaining mounts.
+"""
+
+import errno
+import os
+import signal
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from ocf.agent import Exit, fail
+from ocf.lib import block_devices, call_timeouts
+from ocf.lib.mount_matching import WantedMount, is_surely_other
+from ocf.lib.mount_namespaces import MountTable, all_mount_tables, describe, unmount_in_namespace
+from ocf.lib.mount_processes import BusyMounts, is_alive, parent_of, signal_all, users_of
+from ocf.lib.mount_sources import is_network
+from ocf.lib.mounts import Mount, is_within, mounted_at, mounted_below, read_mounts
+from ocf.lib.system_mounts import is_mounted_at_boot, is_system_mount
+
+_ROUND_S = 1.0
+_POLL_S = 0.05
+_SERVER_ANSWERS_S = 5.0
+_NAMED_USERS = 5
+_INVALID = os.strerror(errno.EINVAL)
+
+
+@dataclass(frozen=True, slots=True)
+class OwnedMounts:
+    """The set of mounts that belong to a resource."""
+
+    directory: str
+    mount: Mount
+    """The mount on the resource's directory, or another of its mounts if that one is already gone."""
+    whole: bool
+    """Whether the filesystem belongs exclusively to the resource."""
+
+    def covers(self, view: MountTable, mount: Mount) -> bool:
+        """Return whether the stop must remove this mount."""
+        if mount.filesystem != self.mount.filesystem:
+            return False
+        if self.whole and is_within(mount.root, self.mount.root):
+            return True
+        same_place = mount.directory == self.directory
+        return same_place and (view.is_ours or (mount.root, mount.source) == (self.mount.root, self.mount.source))
+
+
+@dataclass(frozen=True, slots=True)
+class Deadlines:
+    """The deadlines of a stop, on the monotonic clock."""
+
+    kill: float
+    """The time after which processes that ignored SIGTERM receive SIGKILL."""
+    end: float
+
+
+def find_owned_mounts(directory: str, wanted: WantedMount, part: str | None) -> OwnedMounts | None:
+    """Return the mounts that a stop must remove, or None if there are none.
+
+    `part` is the subtree of the filesystem that the resource mounts, or None if it is unknown.
+    """
+    views = all_mount_tables()
+    ours = views[0].mounts
+    here = [each for each in ours if each.directory == directory and not is_surely_other(each, wanted, ours)]
+    top = mounted_at(ours, directory)
+    if here:
+        mount = top if top is not None and top in here else here[-1]
+        return OwnedMounts(directory, mount, _is_ours_alone(mount, directory, wanted, ours))
+    numbers = None if wanted.bind or part is None else block_devices.numbers_of(wanted.device, search=True)
+    if not numbers:
+        return None
+    left = [
+        each
+        for view in views
+        for each in view.mounts
+        if numbers & (block_devices.numbers_of_mount(each) or frozenset())
+    ]
+    for mount in left:
+        if is_within(mount.root, part or "/") and _is_ours_alone(mount, directory, wanted, ours):
+            return OwnedMounts(directory, mount, whole=True)
+    active = None if left else block_devices.active(numbers, wanted.fstype)
+    return OwnedMounts(directory, _detached(active, directory, wanted.fstype), whole=True) if active else None
+
+
+def _detached(device: str, directory: str, fstype: str) -> Mount:
+    """Return a placeholder mount for a filesystem that is still active but appears in no mount table."""
+    number = os.stat(device).st_rdev
+    return Mount(-1, -1, directory, device, fstype, "/", os.major(number), os.minor(number), "", passes_on=False)
+
+
+def _is_ours_alone(mount: Mount, directory: str, wanted: WantedMount, ours: Sequence[Mount]) -> bool:
+    """Return whether the resource owns the whole filesystem: it is on a block device that the system does not use."""
+    if wanted.bind or mount.fstype not in block_devices.disk_types():
+        return False
+    elsewhere = [each for each in ours if each.filesystem == mount.filesystem and each.directory != directory]
+    return not any(is_system_mount(each) or is_mounted_at_boot(each) for each in elsewhere)
+
+
+class Unmounting:
+    """One stop operation, which tracks the processes already signalled and the unresponsive file servers."""
+
+    def __init__(self, claim: OwnedMounts, wanted: WantedMount, limits: Deadlines, *, may_kill: bool) -> None:
+        self._claim = claim
+        self._wanted = wanted
+        self._limits = limits
+        self._may_kill = may_kill
+        self._signalled: set[int] = set()
+        self._dead: dict[tuple[int, int], bool] = {}
+        self._stuck: set[str] = set()
+        """Mount namespaces whose copies cannot be unmounted, because they are locked or hidden by another mount."""
+
+    def run(self) -> None:
+        """Retry until all mounts are gone. At the deadline, raise AgentError and name whatever keeps them busy."""
+        if self._wanted.bind and mounted_below(read_mounts(), self._claim.directory):
+            # Unmounting a shared copy would also unmount the original below the source directory.
+            call_timeouts.run(["mount", "-c", "--make-rslave", self._claim.directory], _SERVER_ANSWERS_S)
+        while reason := self._attempt():
+            busy = self._busy()
+            users = users_of(busy)
+            if time.monotonic() >= self._limits.end:
+                fail(Exit.GENERIC, reason + self._in_use_by(busy, users))
+            if self._may_kill:
+                self._signal_users(users)
+            self._wait(users)
+
+    def _attempt(self) -> str:
+        """Try once to remove all the resource's mounts. Return the first error, or "" on success."""
+        if reason := self._unmount_others(all_mount_tables()):
+            return reason
+        ours = all_mount_tables()[0]
+        while mount := next((each for each in ours.mounts if self._is_main_mount(each)), None):
+            if reason := self._unmount(ours, mount):
+                return reason
+            ours = all_mount_tables()[0]
+        # Verify that the unmount has propagated to the copies.
+        return self._unmount_others(all_mount_tables()) or self._still_active()
+
+    def _unmount_others(self, views: list[MountTable]) -> str:
+        """Remove all mounts except the main one and the copies that it propagates to. Return the first error, or ""."""
+        at_home = any(self._is_main_mount(mount) for mount in views[0].mounts)
+        reasons = [
+            self._unmount(view, mount)
+            for view in views
+            for mount in reversed(view.mounts)
+            if self._claim.covers(view, mount)
+            and not (self._is_main_mount(mount) if view.is_ours else at_home and view.receives_unmount(mount))
+        ]
+        return next(filter(None, reasons), "")
+
+    def _is_main_mount(self, mount: Mount) -> bool:
+        return mount.directory == self._claim.directory and mount.filesystem == self._claim.mount.filesystem
+
+    def _unmount(self, view: MountTable, mount: Mount) -> str:
+        """Unmount a mount after its submounts. Return an error message, or "" on success."""
+        for each in (*mounted_below(view.mounts, mount.directory), mount):
+            top = mounted_at(view.mounts, each.directory)
+            if each is mount and top is not None and top.filesystem != mount.filesystem:
+                return f"{mount.source} is still mounted on {mount.directory}{view}, below {top.source}"
+            reason = self._umount(each) if view.is_ours else unmount_in_namespace(view, each.directory)
+            # The mount may have disappeared through propagation, or with the last process of its namespace.
+            if reason and each.number in _numbers(all_mount_tables()):
+                if reason == _INVALID and view.may_kill_processes:
+                    self._stuck.add(view.namespace)
+                return f"{each.directory}{view} could not be unmounted: {reason}"
+        return ""
+
+    def _umount(self, mount: Mount) -> str:
+        """Run umount(8) and return an error message, or "" on success.
+
+        The command is used because it calls type-specific helpers. The path comes from the kernel, so -c skips
+        resolving it.
+        """
+        force = ["-f"] if is_network(mount.fstype) and self._is_dead(mount) else []
+        left = max(_ROUND_S, self._limits.end - time.monotonic())
+        if is_network(mount.fstype):
+            left = min(left, max(_ROUND_S, self._limits.kill - time.monotonic()))
+        ended = call_timeouts.run(["umount", "-c", *force, mount.directory], left)
+        if ended.code is None:
+            self._dead[mount.filesystem] = True
+            return "umount timed out"
+        return "" if ended.code == 0 else last_line(ended.output)
+
+    def _is_dead(self, mount: Mount) -> bool:
+        """Return whether a mount's server is unresponsive.
+
+        Only then is the unmount forced, because forcing discards unwritten data.
+        """
+        if mount.filesystem not in self._dead:
+            limit = min(_SERVER_ANSWERS_S, max(_ROUND_S, (self._limits.kill - time.monotonic()) / 2))
+            said = call_timeouts.call_in_child(lambda: str(os.statvfs(mount.directory).f_bsize), limit)
+            self._dead[mount.filesystem] = said is None
+        return self._dead[mount.filesystem]
+
+    def _still_active(self) -> str:
+        """Return an error message if the filesystem is still active through a detached mount, otherwise ""."""
+        if not self._claim.whole or self._shared():
+            return ""
+        # A released loop device may already have been reused for something else.
+        numbers = block_devices.numbers_of(self._wanted.device)
+        if numbers is None:
+            numbers = frozenset() if self._claim.mount.source.startswith("/dev/loop") else self._numbers()
+        device = block_devices.active(numbers, self._claim.mount.fstype)
+        return f"{device} is still in use although it is no longer mounted" if device else ""
+
+    def _numbers(self) -> frozenset[block_devices.Number]:
+        return block_devices.numbers_of_mount(self._claim.mount) or frozenset()
+
+    def _shared(self) -> bool:
+        """Return whether the filesystem has mounts that do not belong to the resource."""
+        return any(
+            mount.filesystem == self._claim.mount.filesystem and not self._claim.covers(view, mount)
+            for view in all_mount_tables()
+            for mount in view.mounts
+        )
+
+    def _busy(self) -> BusyMounts:
+        views = all_mount_tables()
+        alone = self._claim.whole and not self._shared()
+        return BusyMounts(
+            numbers=frozenset(
+                each.number
+                for view in views
+                for mount in view.mounts
+                if self._claim.covers(view, mount)
+                for each in (mount, *mounted_below(view.mounts, mount.directory))
+            ),
+            filesystems=frozenset({self._claim.mount.filesystem}) if alone else frozenset(),
+            known=_numbers(views),
+            namespaces=frozenset(self._stuck),
+            table=views[0].mounts,
+        )
+
+    def _signal_users(self, users: list[int]) -> None:
+        """Send SIGTERM once to each process, or SIGKILL once half of the timeout has passed.
+
+        Children that a process starts after receiving SIGTERM are part of its shutdown, so they get no SIGTERM.
+        """
+        if time.monotonic() >= self._limits.kill:
+            number, chosen = signal.SIGKILL, users
+        else:
+            number = signal.SIGTERM
+            chosen = [pid for pid in users if pid not in self._signalled and parent_of(pid) not in self._signalled]
+            self._signalled.update(users)
+        if chosen:
+            names = ", ".join(describe(pid) for pid in chosen)
+            sys.stderr.write(f"sending {number.name} to processes that use {self._claim.directory}: {names}\n")
+            signal_all(chosen, number)
+
+    def _wait(self, users: list[int]) -> None:
+        """Wait up to a second for the processes to exit."""
+        deadline = min(time.monotonic() + _ROUND_S, self._limits.end)
+        while time.monotonic() < deadline:
+            time.sleep(_POLL_S)
+            if users and not any(is_alive(pid) for pid in users):
+                return
+
+    def _in_use_by(self, busy: BusyMounts, users: list[int]) -> str:
+        names = [describe(pid) for pid in users[:_NAMED_USERS]]
+        names += [f"{len(users) - _NAMED_USERS} more"] if len(users) > _NAMED_USERS else []
+        if not names:
+            directories = [self._claim.directory]
+            directories += [mount.directory for mount in busy.table if mount.number in busy.numbers]
+            names = list(holders_of(directories, busy.table))
+        return f"; in use by {', '.join(names)}" if names else ""
+
+
+def _numbers(views: Sequence[MountTable]) -> frozenset[int]:
+    return frozenset(mount.number for view in views for mount in view.mounts)
+
+
+def last_line(text: str) -> str:
+    """Return the last line of a command's error output, ignoring the hint to check dmesg."""
+    lines = [line.strip() for line in text.splitlines() if line.strip() and not line.lstrip().startswith("dmesg")]
+    return lines[-1] if lines else "no reason was given"
+
+
+# Kernel objects that keep a filesystem busy. They are named in the exit reason, but never removed.
+
+
+_LAYERS = ("lowerdir", "upperdir", "workdir")
+
+
+def holders_of(directories: Sequence[str], mounts: Sequence[Mount]) -> Iterator[str]:
+    """Yield descriptions of the loop devices, swap files, overlays and NFS exports that use the directories."""
+    for entry in Path("/sys/block").glob("loop*/loop/backing_file"):
+        if _is_within_any(_text(entry).strip().removesuffix(" (deleted)"), directories):
+            yield f"/dev/{entry.parts[-3]}"
+    for line in _text(Path("/proc/swaps")).splitlines()[1:]:
+        if _is_within_any(line.split()[0], directories):
+            yield f"swap file {line.split()[0]}"
+    for mount in mounts:
+        if mount.fstype == "overlay" and any(_is_within_any(layer, directories) for layer in _layers(mount.options)):
+            yield f"the overlay on {mount.directory}"
+    for line in _text(Path("/proc/fs/nfsd/exports")).splitlines():
+        if line.startswith("/") and _is_within_any(line.split()[0], directories):
+            yield f"the NFS export of {line.split()[0]}"
+
+
+def _layers(options: str) -> Iterator[str]:
+    for option in options.split(","):
+        name, _, value = option.partition("=")
+        if name.rstrip("+") in _LAYERS:
+            yield from value.split(":")
+
+
+def _is_within_any(path: str, directories: Sequence[str]) -> bool:
+    return any(is_within(path, directory) for directory in directories)
+
+
+def _text(path: Path) -> str:
+    try:
+        return path.read_text(encoding="utf-8", errors="surrogateescape")
+    except OSError:
+        return ""

@@ -1,0 +1,52 @@
+"""Resolve `id-ref` attributes, by which an element refers to another element anywhere in the CIB."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cib.values.element_protocol import Element
+from pengine.document.parse_cache import ElementChanges
+
+
+class References:
+    """An index of the CIB's elements by id, kept separately for each top-level section."""
+
+    __slots__ = ("_all", "_changes", "_sections")
+
+    def __init__(self, sections: Iterable[Element], changes: ElementChanges | None) -> None:
+        """`sections` is iterated for every lookup, so passing the `cib` element gives its current children."""
+        self._all = sections
+        self._changes = changes
+        self._sections: dict[Element, tuple[int, dict[str, Element]]] = {}
+        """For each section, the change counter at which it was indexed, and the first element with each id."""
+        if changes is not None:
+            changes.on_forget(self._forget, self._sections.clear)
+
+    def resolve(self, element: Element) -> Element:
+        """Return the first element that `id-ref` refers to, or the element itself if there is none."""
+        reference = element.get("id-ref")
+        if reference is None:
+            return element
+        for section in self._all:
+            if self._changes is not None:
+                # Any change in a searched section can change the result, so record a dependency on the section.
+                self._changes.contents[section] = None
+            found = self._ids(section).get(reference)
+            if found is not None:
+                return found
+        return element
+
+    def _ids(self, section: Element) -> dict[str, Element]:
+        known = self._sections.get(section)
+        if known is not None and (self._changes is None or self._changes.changed_at(section) <= known[0]):
+            return known[1]
+        ids: dict[str, Element] = {}
+        for candidate in section.iter():
+            identifier = candidate.get("id")
+            if identifier is not None:
+                ids.setdefault(identifier, candidate)
+        self._sections[section] = (0 if self._changes is None else self._changes.now, ids)
+        return ids
+
+    def _forget(self, element: Element) -> None:
+        self._sections.pop(element, None)

@@ -1,0 +1,53 @@
+"""Parse the operation history of one resource on one node."""
+
+from __future__ import annotations
+
+from cib.values.element_protocol import Element
+from cib.values.scalars import leading_integer
+from pengine.document.cluster_state import HistoryEntry, ResourceHistory
+
+_RC_ERROR = 1
+
+
+def read_history(element: Element) -> ResourceHistory:
+    """Parse an `lrm_resource` element."""
+    return ResourceHistory(
+        id=element.get("id") or "",
+        standard=element.get("class") or "",
+        provider=element.get("provider"),
+        type=element.get("type") or "",
+        container=element.get("container"),
+        shutdown_lock=leading_integer(element.get("shutdown-lock")) or None,  # 0 means that the lock was released
+        entries=tuple([_history_entry(op) for op in element if op.tag == "lrm_rsc_op"]),
+        last_role=element.get("last-role"),
+    )
+
+
+def _history_entry(op: Element) -> HistoryEntry:
+    get = dict(op.items()).get
+    identifier = get("id") or ""
+    call_id = leading_integer(get("call-id"))
+    rc, status = leading_integer(get("rc-code")), leading_integer(get("op-status"))
+    if rc is not None and rc < 0 and status is not None and status >= 0:
+        rc = _RC_ERROR  # Pacemaker 1.0 and 1.1 wrote -2 for a time-out, and -1 for an agent that was killed
+    return HistoryEntry(
+        id=identifier,
+        task=get("operation") or "",
+        key=get("operation_key") or identifier,
+        interval_ms=leading_integer(get("interval")) or 0,
+        call_id=-1 if call_id is None else call_id,
+        rc=rc,
+        status=status,
+        last_change=leading_integer(get("last-rc-change")),
+        transition_key=get("transition-key"),
+        transition_magic=get("transition-magic"),
+        digest=get("op-digest"),
+        restart_digest=get("op-restart-digest"),
+        secure_digest=get("op-secure-digest"),
+        force_restart=get("op-force-restart"),
+        secure_parameters=get("op-secure-params"),
+        feature_set=get("crm_feature_set"),
+        migrate_source=get("migrate_source"),
+        migrate_target=get("migrate_target"),
+        exit_reason=get("exit-reason"),
+    )

@@ -1,0 +1,91 @@
+"""Data types for the availability of a service, as computed by `pengine.explain.service_availability`."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+State = Literal["runs", "troubled", "changing", "waits", "down", "unknown", "off"]
+"""The state of a service.
+
+- runs: running normally.
+- troubled: running, but with a problem.
+- changing: being started, moved, restarted or stopped.
+- waits: waiting for an event such as fencing, a ticket or quorum.
+- down: down until an administrator intervenes.
+- unknown: the cluster cannot determine the state.
+- off: stopped on request.
+"""
+STATES: tuple[State, ...] = ("runs", "troubled", "changing", "waits", "down", "unknown", "off")
+
+_TIMED_OUT, _NOT_RUNNING = 2, 7
+
+
+class ServicePart(Struct, frozen=True, array_like=True):
+    """A primitive that a service needs, and the nodes on which it is healthy in the required role."""
+
+    name: str
+    nodes: tuple[str, ...]
+    promoted: bool
+    """Whether the service needs the primitive in the Promoted role."""
+    single: bool
+    """Whether the primitive may run on only one node at a time."""
+    interval_ms: int
+    """The monitor interval, or 0 if the primitive is not monitored."""
+    containers: tuple[str, ...] = ()
+    """The containers of the bundle `name`, if it has no primitive. One running container is sufficient."""
+
+    @property
+    def primitives(self) -> tuple[str, ...]:
+        """The names under which the operations of this part are recorded."""
+        return self.containers or (self.name,)
+
+
+class Service(Struct, frozen=True):
+    """The availability of a service, which is up if each of its parts runs on some node.
+
+    Times are in seconds since the epoch.
+    """
+
+    name: str
+    state: State
+    is_served: bool
+    """Whether the service is known to be up. False if its state is unknown."""
+    text: str
+    """A description to follow the service's name, such as "is down and is being started on n2"."""
+    resources: tuple[str, ...]
+    """The ids of the top-level resources that make up the service."""
+    parts: tuple[ServicePart, ...] = ()
+    cause: str = ""
+    """Why the service is not running normally, if the status shows a reason."""
+    since: int = 0
+    """When the outage began, or 0 if the service is up or the time is unknown."""
+    well_at: int = 0
+    """A time at or after which each monitored part last passed its monitor, or 0 if unknown."""
+    targets: tuple[str, ...] = ()
+    """The nodes on which the service is being started or promoted."""
+    awaited: tuple[str, ...] = ()
+    """The nodes that must be fenced before the service can be recovered."""
+    is_found_down: bool = False
+    """Whether agents have confirmed that a required part runs on no node.
+
+    Otherwise the service may still be up although `is_served` is false, for example during a stop, on a lost node, or
+    before a probe.
+    """
+    connecting: tuple[str, ...] = ()
+    """The remote nodes whose connections the service is waiting for."""
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The nodes that run the service. Empty if it is not up."""
+        return tuple(dict.fromkeys(node for part in self.parts for node in part.nodes)) if self.is_served else ()
+
+
+def failure_description(reason: str, rc: int, status: int) -> str:
+    """Describe why an operation failed, using the agent's exit reason if there is one."""
+    if reason:
+        return reason
+    if status == _TIMED_OUT:
+        return "timed out"
+    return "not running" if rc == _NOT_RUNNING else f"exit code {rc}"

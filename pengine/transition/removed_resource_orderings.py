@@ -1,0 +1,101 @@
+"""Stop a removed resource before a resource that may replace it becomes active.
+
+A rename appears as one removed and one new resource. Pacemaker does not order the two, so both can use the same data at
+once. These rules apply only with `ClusterState.as_run`.
+"""
+
+from __future__ import annotations
+
+from itertools import product
+
+from cib.values.attribute_names import base_name
+from pengine.constants import OPTIONAL, ORDERED, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS
+from pengine.status.digest_check import MATCH, compare_digests
+from pengine.working_set.action_creation import global_pseudo_action, order_actions
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
+from pengine.working_set.resources import parameters_on
+
+_RUNTIMES = frozenset({"docker", "podman"})
+_ACTIVATIONS = ("start", "promote")
+_Actions = list[tuple[Resource, Action]]
+
+
+def block_replacements(cluster: Cluster) -> None:
+    """Block the replacement of a removed resource that cannot be stopped. Call this before orderings are applied."""
+    for _, stops, successors in _similar_resources(cluster):
+        for removed, stop in stops:
+            if stop.flags & RUNNABLE or stop.node is None or not (removed.managed or removed.found.blocked):
+                continue
+            for resource, action in successors:
+                if action.task in _ACTIVATIONS and _is_same_service(cluster, removed, resource, stop.node):
+                    order_actions(stop, action, ORDERED | UNRUNNABLE_FIRST_BLOCKS)
+
+
+def order_after_removed(cluster: Cluster) -> None:
+    """Make possible replacements wait for the stops of removed resources, through one pseudo action per group.
+
+    Call this after orderings are applied: an action that the stops need must not wait, or the graph has a loop.
+    """
+    for key, stops, successors in _similar_resources(cluster):
+        due = [stop for _, stop in stops if is_due(stop)]
+        needed = prerequisites(due)
+        waiting = [action for _, action in successors if is_due(action) and action.id not in needed]
+        if not (due and waiting):
+            continue
+        barrier = global_pseudo_action(cluster, f"removed_{key}_stopped")
+        barrier.clear(OPTIONAL)
+        for stop in due:
+            order_actions(stop, barrier, ORDERED)
+        for action in waiting:
+            order_actions(barrier, action, ORDERED)
+
+
+def is_due(action: Action) -> bool:
+    """Return whether an action is both required and runnable."""
+    return action.flags & (RUNNABLE | OPTIONAL) == RUNNABLE
+
+
+def _similar_resources(cluster: Cluster) -> list[tuple[str, _Actions, _Actions]]:
+    """Group the stops of removed resources and the probes, starts and promotions of inactive ones by agent and by name.
+
+    Probes are included because an early probe would find the old resource running and report the new one as started.
+    """
+    stops: dict[str, _Actions] = {}
+    for removed in cluster.resources if cluster.state.as_run else ():
+        if removed.removed and not (removed.is_connection or removed.is_fence_device):
+            for key, stop in product(_group_keys(removed), removed.work.actions_by_task.get("stop", ())):
+                stops.setdefault(key, []).append((removed, stop))
+    successors: dict[str, _Actions] = {}
+    for action in cluster.actions if stops else ():
+        resource = action.resource
+        if resource is None or resource.removed or resource.found.running_on or action.interval_ms:
+            continue
+        for key in _group_keys(resource) if action.task in (*_ACTIVATIONS, "monitor") else ():
+            successors.setdefault(key, []).append((resource, action))
+    return [(key, stops[key], successors[key]) for key in stops if key in successors]
+
+
+def _group_keys(resource: Resource) -> tuple[str, str]:
+    return "containers" if resource.type in _RUNTIMES else f"agent_{resource.type}", f"name_{base_name(resource.id)}"
+
+
+def _is_same_service(cluster: Cluster, removed: Resource, resource: Resource, node: Node) -> bool:
+    """Return whether a resource has the name of a removed one, or the parameters with which that one ran."""
+    if resource.base_id == base_name(removed.id):
+        return True
+    history = cluster.history(removed.id, node.name_lower)
+    if history is None or not parameters_on(cluster, resource, node):
+        return False
+    return any(compare_digests(cluster, resource, entry, node) == MATCH for entry in history.entries)
+
+
+def prerequisites(actions: list[Action]) -> set[int]:
+    """Return the ids of all actions that these may wait for, directly or indirectly."""
+    found: set[int] = set()
+    pending = list(actions)
+    while pending:
+        for edge in pending.pop().before:
+            if edge.marks and edge.action.id not in found:
+                found.add(edge.action.id)
+                pending.append(edge.action)
+    return found

@@ -1,0 +1,31 @@
+"""The table of a resource's allowed nodes and their scores."""
+
+from __future__ import annotations
+
+import msgspec
+
+from pengine.constants import ABSENT, PROBE_ALWAYS
+
+
+class Table(msgspec.Struct):
+    """A resource's allowed nodes: the score, assignment count and probe mode for each node index."""
+
+    scores: list[int]
+    counts: list[int]
+    modes: list[int]
+
+    def copy(self) -> Table:
+        """Return an independent copy of the table."""
+        return Table(self.scores[:], self.counts[:], self.modes[:])
+
+    def grow(self, places: int) -> None:
+        """Extend the table to `places` nodes. The new nodes are not allowed yet."""
+        while len(self.scores) < places:
+            self.scores.append(ABSENT)
+            self.counts.append(0)
+            self.modes.append(PROBE_ALWAYS)
+
+
+def empty_table(size: int) -> Table:
+    """Return a table for `size` nodes in which no node is allowed."""
+    return Table([ABSENT] * size, [0] * size, [PROBE_ALWAYS] * size)

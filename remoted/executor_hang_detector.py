@@ -1,0 +1,44 @@
+"""Detect a hung executor, which would neither monitor resources nor stop them when the lease expires."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from crmd.daemon.event_loop import boottime_ms
+from heartbeat.realtime import starved_ms
+from heartbeat.supervision.supervisor import ATTACH_MS, HANG_MS
+from ipc.pause_aware_timeout import PauseAwareTimeout
+from lrmd.messages import Agents, ListAgents
+
+QUESTION = ListAgents(0, standard="none")
+"""A cheap request that the executor's event loop answers in every state. The core never uses request number 0."""
+ANSWER = Agents(0, ())
+
+
+class HangWatch:
+    """Watches one executor process, with the same pause-aware timeouts as a member's controller."""
+
+    def __init__(self, pid: int) -> None:
+        self._pid = pid
+        self._patience = PauseAwareTimeout("", ATTACH_MS, boottime_ms())
+        self._heard = False
+
+    def record_activity(self) -> None:
+        """Record that the executor has sent a message."""
+        self._heard = True
+
+    async def until_it_hangs(self, ask: Callable[[ListAgents], None]) -> None:
+        """Poll the executor through `ask`, and return once it has stopped responding."""
+        step, starved = self._patience.step(boottime_ms()), starved_ms(self._pid)
+        while True:
+            ask(QUESTION)
+            await asyncio.sleep((step.at - boottime_ms()) / 1000)
+            now, before, starved = boottime_ms(), starved, starved_ms(self._pid)
+            if self._heard:
+                self._heard, self._patience = False, PauseAwareTimeout("", HANG_MS, now)
+                step = self._patience.step(now)
+            elif (following := self._patience.fired(now, max(0, starved - before))) is not None:
+                step = following
+            else:
+                return

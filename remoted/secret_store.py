@@ -1,0 +1,70 @@
+"""Store secrets received from a member in the remote node's run directory for as long as they are needed."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Callable
+
+from crmd.remote_messages import Secrets
+from ipc.access.secret_files import MARK, RECEIVED_SECRETS_DIRECTORY, NoSecret, received_secret_path
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from lrmd.messages import Cancel, ControllerToExecutor, Execute, ExecutorToController, Finished
+from remoted.secret_lifetimes import SecretNeeds
+
+
+class SecretStore:
+    """Manages the files of received secrets. Secrets for a request that is not executed are never written."""
+
+    def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
+        self._directories = directories
+        self._note = note
+        self._needs = SecretNeeds()
+        self._written: set[str] = set()
+        self._last = Secrets("", {})
+
+    def receive(self, secrets: Secrets) -> None:
+        """Hold the secrets for the owner's next action request."""
+        self._last = secrets
+
+    def before_request(self, message: ControllerToExecutor) -> None:
+        """Write or remove secrets as required before a message is sent to the executor."""
+        if isinstance(message, Cancel):
+            self._needs.cancelled(message)
+            self._sweep()
+        elif isinstance(message, Execute) and MARK in message.operation.parameters.values():
+            secrets, self._last = self._last, Secrets("", {})
+            self._needs.requested(message.operation)
+            if secrets.resource == (message.operation.secrets_of or message.operation.resource):
+                self._write(secrets)
+
+    def reported(self, message: ExecutorToController) -> None:
+        """Remove the secrets that are no longer needed after an operation has finished."""
+        if isinstance(message, Finished) and self._written:
+            self._needs.finished(message)
+            self._sweep()
+
+    def clear(self) -> None:
+        """Remove all secrets while no executor runs. The executor keeps its own copy for resources left running."""
+        self._needs, self._written = SecretNeeds(), set()
+        shutil.rmtree(self._directories.run / RECEIVED_SECRETS_DIRECTORY, ignore_errors=True)
+
+    def _write(self, secrets: Secrets) -> None:
+        try:
+            for name, value in secrets.values.items():
+                path = received_secret_path(self._directories, secrets.resource, name)
+                self._written.add(secrets.resource)
+                for directory in (path.parent.parent, path.parent):
+                    directory.mkdir(mode=0o700, exist_ok=True)
+                new = path.parent.with_name(".new")
+                with open(new, "wb", opener=lambda file, flags: os.open(file, flags, 0o600)) as stream:
+                    stream.write(f"{value}\n".encode())
+                new.replace(path)
+        except (OSError, NoSecret) as error:
+            self._note(Note("error", "secrets.failed", f"cannot store the secrets of {secrets.resource}: {error}"))
+
+    def _sweep(self) -> None:
+        for resource in self._written - self._needs.needed():
+            self._written.remove(resource)
+            shutil.rmtree(self._directories.run / RECEIVED_SECRETS_DIRECTORY / resource, ignore_errors=True)

@@ -1,0 +1,79 @@
+"""Parse a fence agent's metadata for its supported actions and the parameter that names the target."""
+
+from xml.etree import ElementTree
+
+import msgspec
+
+from cib.values.scalars import boolean_or
+
+MAX_METADATA_BYTES = 1024 * 1024
+"""The size limit for metadata. Larger output is rejected without being parsed."""
+
+
+class MetadataError(ValueError):
+    """A fence agent's metadata cannot be read. The message gives the reason."""
+
+
+class FenceAgentMetadata(msgspec.Struct, frozen=True):
+    """The parts of a fence agent's metadata that determine how it is called."""
+
+    actions: tuple[str, ...]
+    parameters: tuple[str, ...]
+    on_is_unfencing: bool = False
+    """Whether `on` restores a node's storage or network access.
+
+    It is then used only for unfencing, never in a reboot.
+    """
+    on_target: bool = False
+    """Whether `on` must run on the target itself. On another node it would install the target's key there."""
+
+    def supports(self, action: str) -> bool:
+        """Whether the agent lists `action`."""
+        return action in self.actions
+
+    @property
+    def host_argument(self) -> str | None:
+        """The parameter that names the target: `plug`, `port` in older agents, or None."""
+        for name in ("plug", "port"):
+            if name in self.parameters:
+                return name
+        return None
+
+
+ASSUMED = FenceAgentMetadata(actions=("off", "reboot", "metadata"), parameters=("port",))
+"""The metadata assumed if an agent's own cannot be read. It allows only off and reboot, since `on` may be unfencing."""
+_UNFENCING = ("automatic", "required", "on_target")
+
+
+def parse_metadata(text: str) -> FenceAgentMetadata:
+    """Read the XML that an agent prints for `agent_metadata`.
+
+    Raises MetadataError when it is not the XML of a resource agent or lists no action.
+    Source: the fence agent API (FenceAgentAPI.md) and the resource agent API's metadata format.
+    """
+    if len(text) > MAX_METADATA_BYTES:
+        raise MetadataError(f"it is longer than {MAX_METADATA_BYTES} bytes")
+    if "<!ENTITY" in text:
+        raise MetadataError("it declares XML entities, which no agent needs")
+    try:
+        root = ElementTree.fromstring(text.strip())
+    except ElementTree.ParseError as error:
+        raise MetadataError(f"it is not well-formed XML: {error}") from error
+    if root.tag != "resource-agent":
+        raise MetadataError(f"its root element is <{root.tag}>, expected <resource-agent>")
+    actions = tuple(name for element in root.iterfind("actions/action") if (name := element.get("name")))
+    parameters = tuple(name for element in root.iterfind("parameters/parameter") if (name := element.get("name")))
+    if not actions:
+        raise MetadataError("it lists no actions")
+    on = root.findall("actions/action[@name='on']")
+    return FenceAgentMetadata(
+        actions,
+        parameters,
+        on_is_unfencing=any(_is_set(element.get(name)) for element in on for name in _UNFENCING),
+        on_target=any(_is_set(element.get("on_target")) for element in on),
+    )
+
+
+def _is_set(flag: str | None) -> bool:
+    """Return whether a metadata flag is set. An invalid value counts as set, because leaving a node off is safe."""
+    return flag is not None and boolean_or(flag, default=True)

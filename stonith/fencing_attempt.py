@@ -1,0 +1,70 @@
+"""Track the steps and retries of one attempt to fence a node with a set of devices."""
+
+from stonith.fencing_plan import Alternative, DeviceStep
+
+
+class FencingAttempt:
+    """The remaining steps of a fencing attempt, with the current step first.
+
+    A step is removed only if it succeeds or is optional. Optional steps power the target on after all devices have
+    confirmed that it is off. The target is therefore fenced once no step remains.
+    """
+
+    def __init__(self, alternative: Alternative, timeout_ms: int) -> None:
+        """`timeout_ms` applies to each step whose device has no timeout of its own."""
+        assert alternative, "an empty attempt would count as a success"
+        self.devices = tuple(dict.fromkeys(step.device.id for step in alternative))
+        self._steps = list(alternative)
+        self._timeout_ms = timeout_ms
+        self.tries = 0
+        """The number of tries of the current step, including the one in progress."""
+        self.left_ms = 0
+        """The time left for the current step. Waiting for a busy device does not use it up."""
+        self._begin()
+
+    @property
+    def step(self) -> DeviceStep | None:
+        """The current step, or None if all steps are done."""
+        return self._steps[0] if self._steps else None
+
+    @property
+    def is_decisive(self) -> bool:
+        """Whether the current step is the last mandatory one. The target may keep running until this step."""
+        return sum(not step.may_fail for step in self._steps) == 1 and not self._steps[0].may_fail
+
+    @property
+    def uses_full_timeout(self) -> bool:
+        """Whether the agent should wait for the device for all the remaining time instead of using its own timeout.
+
+        This applies only to the last of several tries, because an agent that times out waiting for a broken machine to
+        power on still reports success. It always applies to SBD, which powers nothing on and needs its full delay on
+        each try.
+        """
+        step = self._steps[0]
+        return self.tries >= max(2, step.device.attempts(step.action)) or step.device.agent == "fence_sbd"
+
+    def succeeded(self) -> None:
+        """Advance to the next step after the agent reported success."""
+        del self._steps[0]
+        self._begin()
+
+    def failed(self, took_ms: int) -> bool:
+        """Record a failed try and return whether the step may be retried."""
+        step = self._steps[0]
+        self.left_ms -= took_ms
+        if self.tries >= step.device.attempts(step.action) or self.left_ms <= 0:
+            return False
+        self.tries += 1
+        return True
+
+    def skip(self) -> bool:
+        """Skip the failed step if it is optional, and return whether it was skipped."""
+        if not self._steps[0].may_fail:
+            return False
+        self.succeeded()
+        return True
+
+    def _begin(self) -> None:
+        if (step := self.step) is not None:
+            self.tries = 1
+            self.left_ms = step.device.timeout_ms(step.action, self._timeout_ms)

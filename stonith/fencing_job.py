@@ -1,0 +1,108 @@
+"""The state of a fencing job, which performs one action on one target."""
+
+from dataclasses import dataclass, field
+from enum import Enum
+
+import msgspec
+
+from stonith.device import FenceAction
+from stonith.device_search import DeviceSearch
+from stonith.fencing_attempt import FencingAttempt
+from stonith.fencing_plan import Alternative
+from stonith.messages import FenceRecord
+
+
+class JobStage(Enum):
+    """The stages of a fencing job, in their usual order.
+
+    FORWARDED can follow any earlier stage, and each alternative may have its own DELAYING stage before ACTING.
+    """
+
+    QUEUED = "queued"
+    """Waiting for another job on the same target, or for any other job if fencing is not concurrent."""
+    GATHERING = "gathering"
+    """Querying the agents for their metadata and targets."""
+    DELAYING = "delaying"
+    """Waiting for the device's or the request's delay."""
+    ACTING = "acting"
+    """Running a fence agent."""
+    FORWARDED = "forwarded"
+    """Waiting for another member to fence the target."""
+    OWN_RESET = "own reset"
+    """Waiting for the target's watchdog, because no device could fence it."""
+
+
+class LocalWaiter(msgspec.Struct, frozen=True):
+    """A local request that is waiting for a fencing job."""
+
+    id: int
+
+
+class RemoteWaiter(msgspec.Struct, frozen=True):
+    """Another member's request that is waiting for a fencing job."""
+
+    sender: str
+    key: str
+
+
+Waiter = LocalWaiter | RemoteWaiter
+
+
+@dataclass(slots=True)
+class FencingJob:
+    """One fencing action on one target, with all requests that are waiting for it."""
+
+    number: int
+    target: str
+    action: FenceAction
+    timeout_ms: int
+    delay_ms: int
+    record: FenceRecord
+    waiters: list[Waiter]
+    keys: list[str] = field(default_factory=list)
+    """The record keys of other members' requests. They are kept even if the requester leaves."""
+    life: int = 0
+    """The target's latest generation that was known before the device started."""
+    begun: bool = False
+    """Whether a device may have started, on this node or on a member that the job was forwarded to."""
+    by_people: bool = False
+    """Whether a user or tool requested the job, as opposed to only the cluster."""
+    stage: JobStage = JobStage.QUEUED
+    inquiry: DeviceSearch | None = None
+    """The search for devices that can fence the target, or None before it starts."""
+    plan: list[Alternative] = field(default_factory=list)
+    attempt: FencingAttempt | None = None
+    """The alternative that is being tried; None before the first one."""
+    asked: list[str] = field(default_factory=list)
+    """The members that the job was forwarded to. The last one is currently handling it."""
+    head_start_ms: int = 0
+    """The delay that lets the target win a fence race; see `FenceRequested`."""
+    outdated: bool = False
+    """Whether the devices or levels have changed since the job was planned."""
+    problems: list[str] = field(default_factory=list)
+    """The errors of the failed attempts, which together form the failure reason."""
+
+    def restart(self) -> None:
+        """Reset the job after a configuration change, so that all devices and members are tried again."""
+        self.outdated = False
+        self.asked.clear()
+
+    @property
+    def delay_timer(self) -> str:
+        """Name of the timer that ends DELAYING."""
+        return f"fence:delay:{self.number}"
+
+    @property
+    def forward_timer(self) -> str:
+        """Name of the timer that limits the wait for a forwarded request."""
+        return f"fence:forward:{self.number}"
+
+    @property
+    def reset_timer(self) -> str:
+        """Name of the timer after which the target has reset itself."""
+        return f"fence:reset:{self.number}"
+
+    @property
+    def local(self) -> bool:
+        """Whether a local request is waiting for the job. Only then may it be forwarded."""
+        return any(isinstance(waiter, LocalWaiter) for waiter in self.waiters)

@@ -1,0 +1,88 @@
+"""Plan how to fence a target, as an ordered list of alternatives that each consist of device actions."""
+
+from collections.abc import Mapping
+
+import msgspec
+
+from stonith.agent_metadata import FenceAgentMetadata
+from stonith.device import MEANS_OFF, Device, FenceAction, TopologyLevel
+
+
+class DeviceStep(msgspec.Struct, frozen=True):
+    """One action on one device. A step with `may_fail` only powers an already fenced node back on."""
+
+    device: Device
+    action: FenceAction
+    may_fail: bool = False
+
+
+Alternative = tuple[DeviceStep, ...]
+
+
+def alternatives(
+    action: FenceAction,
+    usable: list[Device],
+    levels: list[TopologyLevel] | None,
+    metadata: Mapping[str, FenceAgentMetadata],
+) -> list[Alternative]:
+    """Return the alternative step sequences for an action, in the order in which to try them.
+
+    `usable` lists the devices that can fence the target, and `metadata` is keyed by agent. If the target has `levels`,
+    each level whose devices are all usable is one alternative. Otherwise each device is one, ordered by priority and
+    then by configuration order.
+    """
+    return [_sequence(devices, action, metadata) for devices in device_sets(usable, levels)]
+
+
+def device_sets(usable: list[Device], levels: list[TopologyLevel] | None) -> list[list[Device]]:
+    """Return the devices of each alternative, in the order in which the fencer tries them."""
+    by_id = {device.id: device for device in usable}
+    if levels is not None:
+        sets = [[by_id[name] for name in level.devices] for level in levels if all(n in by_id for n in level.devices)]
+    else:
+        sets = [[device] for device in sorted(usable, key=lambda device: -device.priority)]
+    return [devices for devices in sets if devices]
+
+
+def unfencing(usable: list[Device], metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
+    """Return the steps that restore a node's storage or network access, or an empty tuple if no device needs that.
+
+    All unfencing devices are included regardless of the topology, because each controls different disks or ports.
+    """
+    return tuple(
+        DeviceStep(device, "on")
+        for device in usable
+        if device.provides == "unfencing" or metadata[device.agent].on_is_unfencing
+    )
+
+
+def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
+    """Return the steps that perform an action with all the given devices.
+
+    A reboot with several devices switches all of them off and then on, because rebooting redundant power supplies one
+    at a time would leave the node running. A device that cannot reboot leaves the node off.
+    """
+    if action != "reboot" or (len(devices) == 1 and _can_reboot(devices[0], metadata)):
+        return tuple(DeviceStep(device, action) for device in devices)
+    off = tuple(DeviceStep(device, "off") for device in devices)
+    if len(devices) == 1:
+        return off
+    return off + tuple(
+        DeviceStep(device, "on", may_fail=True) for device in devices if _powers_on_again(device, metadata)
+    )
+
+
+def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
+    return metadata[device.agent].supports("reboot") or bool(device.configured_command("reboot"))
+
+
+def _powers_on_again(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
+    """Return whether a reboot should switch this device back on.
+
+    It should not if reboot is configured as off, or if the agent cannot reboot. Nor should it if `on` is unfencing,
+    which would restore the target's disk access while its resources start elsewhere.
+    """
+    known = metadata[device.agent]
+    if known.on_is_unfencing or device.command("reboot").lower() in MEANS_OFF:
+        return False
+    return known.supports("on") and _can_reboot(device, metadata)

@@ -1,0 +1,65 @@
+"""Determine when each node was last fenced, by the local clock, for DLM.
+
+DLM asks whether a node was fenced after a failure that it observed locally. Fencing records carry timestamps from other
+clocks and can arrive much later, so only events that this controller witnessed are used.
+"""
+
+from collections.abc import Mapping
+
+import msgspec
+
+from ipc.time_units import Milliseconds, WallSeconds
+from stonith.messages import FenceRecord
+
+
+class Instant(msgspec.Struct, frozen=True):
+    """A point in time on both the monotonic clock and the wall clock, since the wall clock can be changed."""
+
+    now: Milliseconds
+    wall: WallSeconds
+
+
+class LastFencingTimes:
+    """Tracks membership changes and fencing results to derive each node's last fencing time."""
+
+    def __init__(self, node: str) -> None:
+        self._node = node.lower()
+        self._here: dict[str, int] = {}
+        """The generation of each member, by lower-case name."""
+        self._left: dict[str, tuple[int, Instant]] = {}
+        """The last generation of each node that left the view, and the time at which it left."""
+        self._ended: dict[str, int] = {}
+        """The latest fenced generation of each node."""
+        self._witnessed: dict[str, Instant] = {}
+
+    def members_changed(self, lives: Mapping[str, int], at: Instant) -> None:
+        """Record the generations of the current members."""
+        before, self._here = self._here, {name.lower(): life for name, life in lives.items()}
+        if before.get(self._node) != self._here.get(self._node):  # this node rejoined and may have missed restarts
+            self._left.clear()
+            self._witnessed.clear()
+            return
+        self._left |= {name: (life, at) for name, life in before.items() if self._here.get(name) != life}
+
+    def recorded(self, record: FenceRecord, at: Instant | None) -> None:
+        """Process a new or changed fencing record. `at` is None if the time of the change is unknown."""
+        if record.state.has_fenced(record.action):
+            name = record.target.lower()
+            self._ended[name] = max(record.life, self._ended.get(name, 0))
+            if at is not None:
+                self._witnessed[name] = at
+
+    def until(self, target: str, present: Instant) -> WallSeconds:
+        """Return the time up to which a node's failures are covered by fencing or a manual confirmation, or 0.
+
+        If fencing itself caused the failure, it completes before the loss is detected, so the time of the loss is used.
+        """
+        name = target.lower()
+        instants = [self._witnessed[name]] if name in self._witnessed else []
+        if name in self._left:
+            life, at = self._left[name]
+            if name not in self._ended or life > self._ended[name]:
+                return WallSeconds(0)
+            instants.append(at)
+        times = (min(each.wall, present.wall - (present.now - each.now) // 1000) for each in instants)
+        return WallSeconds(max(times, default=0))

@@ -1,0 +1,57 @@
+"""Determine when a lost node has certainly been reset by its watchdog. docs/design/fencing.md gives the proof."""
+
+from __future__ import annotations
+
+from ipc.time_units import Milliseconds
+from stonith.device import is_same_node
+from stonith.events import DevicesChanged, WatchdogPromise
+
+FACTOR = 2
+"""A node is down this many watchdog timeouts after a majority continued without it.
+
+It stops feeding within half a timeout and resets one timeout later. The rest is a margin for a late device and clock
+drift.
+"""
+
+
+class NotCertain(Exception):
+    """Watchdog fencing cannot be relied on. The message gives the reason, or is empty if the feature is disabled."""
+
+
+class WatchdogFencing:
+    """The watchdog fencing settings and the nodes' reset promises."""
+
+    def __init__(self) -> None:
+        self._wanted_ms = 0
+        self._hosts: tuple[str, ...] | None = None
+        self._nodes: tuple[WatchdogPromise, ...] = ()
+
+    def configure(self, event: DevicesChanged) -> None:
+        """Apply the watchdog fencing settings from the CIB."""
+        self._wanted_ms, self._hosts = event.watchdog_ms, event.watchdog_hosts
+
+    def set_promises(self, nodes: tuple[WatchdogPromise, ...]) -> None:
+        """Replace the known reset promises."""
+        self._nodes = nodes
+
+    def promised(self, target: str, life: int) -> WatchdogPromise:
+        """Return the reset promise of a node's incarnation. Raises NotCertain."""
+        if not self._wanted_ms:
+            raise NotCertain
+        if self._hosts is not None and not any(is_same_node(host, target) for host in self._hosts):
+            raise NotCertain("no fence_watchdog device lists it")
+        found = next((each for each in self._nodes if is_same_node(each.name, target) and each.life == life), None)
+        if found is None:
+            raise NotCertain("it has not reported an active watchdog for self-fencing")
+        return found
+
+    def is_timeout_too_short(self, promise: WatchdogPromise) -> bool:
+        """Return whether fencing-watchdog-timeout is too short for a node's watchdog and is therefore overridden."""
+        return 0 < self._wanted_ms < FACTOR * promise.watchdog_ms
+
+    def down_at(self, target: str, life: int) -> Milliseconds:
+        """Return the time at which a lost node has certainly reset itself. Raises NotCertain."""
+        found = self.promised(target, life)
+        if found.without_since is None:
+            raise NotCertain("watchdog fencing requires a majority in a cluster of at least three nodes")
+        return Milliseconds(found.without_since + max(self._wanted_ms, FACTOR * found.watchdog_ms))
