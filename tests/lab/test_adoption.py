@@ -128,17 +128,17 @@ def start_pacemaker(site: Site, resources: str, constraints: str, corosync_conf:
 
 def come_over(site: Site) -> None:
     for name in site.names:
-        agree_to(site, block("from-pacemaker.md", "Then, on one node after the other:").commands, name)
+        agree_to(site, block("from-pacemaker.md", "## Replacing Pacemaker and Corosync").commands, name)
     site.says("crm_mon -1", "Stack: pacekeeper", "Online: [ node1 node2 ]")
-    site.do(block("from-pacemaker.md", "Then let the cluster work:"))
+    site.do(block("from-pacemaker.md", "Then end maintenance mode:"))
     site.settle()
 
 
 def go_back(site: Site) -> None:
     for name in site.names:
-        agree_to(site, block("from-pacemaker.md", "## Going back").commands, name)
+        agree_to(site, block("from-pacemaker.md", "## Rolling back to Pacemaker").commands, name)
     site.says("crm_mon -1", "Stack: corosync", "Online: [ node1 node2 ]")
-    site.do(block("from-pacemaker.md", "end its maintenance mode:"))
+    site.do(block("from-pacemaker.md", "end Pacemaker's maintenance mode:"))
     site.do("crm_resource --wait")
 
 
@@ -162,9 +162,9 @@ def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() 
             site.do("crm_resource --wait")
             before = site.do(PROCESSES, serving)
 
-            (trial,) = block("from-pacemaker.md", "what is in the way:").commands
+            (trial,) = block("from-pacemaker.md", "## Preparing the migration").commands
             told = site.do(f"{trial} 2>&1")
-            for part in ("daemon/password", "granted: T", "After=paths.service", "Restart= does not come along"):
+            for part in ("daemon/password", "granted tickets: T", "After=paths.service", "Restart= is not migrated"):
                 assert part in told
             assert "maintenance-mode" not in site.do("cibadmin --query")
 
@@ -176,7 +176,7 @@ def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() 
             assert "paths.service" in site.do("systemctl show heartbeat -p After")
             assert "heartbeat.service" in site.do("systemctl show nginx -p Before", serving)
             site.do("crm configure property batch-limit=7; crm_ticket -t U --grant --force")
-            assert "would go back" in site.do("crm cluster adopt --back --dry-run")
+            assert "would be rolled back" in site.do("crm cluster adopt --back --dry-run")
             site.everywhere("rm -r /var/lib/pacemaker/lrm/secrets/daemon")  # it has to come back from ours
 
             go_back(site)

@@ -48,7 +48,7 @@ def come_over(site: Site, name: str) -> None:
 
 
 def go_back(site: Site, name: str) -> None:
-    agree_to(site, block("from-pacemaker.md", "## Going back").commands, name)
+    agree_to(site, block("from-pacemaker.md", "## Rolling back to Pacemaker").commands, name)
 
 
 def tempt(site: Site, *names: str) -> None:
@@ -76,7 +76,7 @@ def ring(site: Site) -> list[str]:
 
 def ours_works(site: Site) -> None:
     site.wait_online()
-    site.do(block("from-pacemaker.md", "Then let the cluster work:"))
+    site.do(block("from-pacemaker.md", "Then end maintenance mode:"))
     site.wait("the marks are gone", lambda: "runs-other-manager" not in site.ask("cibadmin --query"))
     site.settle()
     assert "pacekeeper-holds" not in site.do("cibadmin --query")
@@ -85,7 +85,7 @@ def ours_works(site: Site) -> None:
 def theirs_works(site: Site) -> None:
     site.wait_online()
     assert "pacekeeper" not in site.do("cibadmin --query --scope configuration")
-    site.do(block("from-pacemaker.md", "end its maintenance mode:"))
+    site.do(block("from-pacemaker.md", "end Pacemaker's maintenance mode:"))
     site.do("crm_resource --wait")
 
 
@@ -95,8 +95,8 @@ def test_pacemaker_alone_is_replaced_and_comes_back_under_a_client() -> None:
     served += primitive("web", "systemd:nginx")
     with machines() as site:
         begin(site, f'<group id="all">{served}</group>{DLM}')
-        assert "--keep-corosync' replaces Pacemaker alone" in site.ask("pacekeeper crm cluster adopt --dry-run")
-        assert "lives on Corosync" not in site.do("pacekeeper crm cluster adopt --keep-corosync --dry-run 2>&1")
+        assert "--keep-corosync' to replace only Pacemaker" in site.ask("pacekeeper crm cluster adopt --dry-run")
+        assert "requires Corosync" not in site.do("pacekeeper crm cluster adopt --keep-corosync --dry-run 2>&1")
         before, corosync = read(site.lab.journal), ring(site)
         with page_is_never_away(site):
             come_over(site, "node1")
@@ -107,11 +107,11 @@ def test_pacemaker_alone_is_replaced_and_comes_back_under_a_client() -> None:
             ours_works(site)
             assert site.do("crm cluster engine") == "corosync\n"
             assert "Failed" not in site.do("crm_mon -1")
-            assert "lives on Corosync" not in site.do("crm configure verify 2>&1")
+            assert "requires Corosync" not in site.do("crm configure verify 2>&1")
             assert "resource dlm is" in site.ask("crm cluster engine heartbeat --dry-run")
             site.do("crm configure property batch-limit=7")
 
-            assert "would go back to Pacemaker" in site.do("crm cluster adopt --back --dry-run")
+            assert "would be rolled back to Pacemaker" in site.do("crm cluster adopt --back --dry-run")
             go_back(site, "node1")
             tempt(site, "node1", "node2")
             go_back(site, "node2")
@@ -137,7 +137,7 @@ def test_a_node_of_either_kind_dies_half_way_forth_and_back() -> None:
     with machines(3) as site:
         begin(site, conf=OF_THREE.replace("12000", "8000"))
         site.do("systemctl stop pacemaker", "node3")
-        assert "does not run on node3" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
+        assert "is not running on node3" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
         site.do("systemctl start pacemaker", "node3")
         site.wait_running("of-node3", but_on="node1")
         site.wait("it is back", lambda: site.where("of-node3") == ["node3"])
@@ -184,7 +184,7 @@ def test_sbd_has_to_watch_its_disk_alone_and_then_runs_on() -> None:
         said = site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
         assert "SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no" in said
         site.everywhere("printf '%s\\n' SBD_PACEMAKER=no SBD_SYNC_RESOURCE_STARTUP=no >>/etc/default/sbd")
-        assert "sbd watches the cluster" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
+        assert "sbd monitors the cluster" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
         for name in site.names:
             site.do("systemctl restart corosync", name)
             site.wait_online(on=name)

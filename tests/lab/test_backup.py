@@ -1,4 +1,4 @@
-"""A whole cluster is lost and comes back on fresh machines, by the lines of docs/user/upgrade.md."""
+"""A whole cluster is lost and comes back on fresh machines, by the lines of docs/user/backup.md."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from tests.lab.debian_site import Site, cluster
 from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-WATCHED = ("docs/user/upgrade.md", "host/backups/", "crmsh/levels/cluster_backup.py", "host/joining/")
+WATCHED = ("docs/user/backup.md", "host/backups/", "crmsh/levels/cluster_backup.py", "host/joining/")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 FILE = "/root/cluster.tar.gz"
@@ -27,7 +27,7 @@ KEPT = (
 
 def back_up(site: Site) -> None:
     """Make the backup on node1, and keep it on another machine."""
-    site.do(block("upgrade.md", "## Backup"), "node1")
+    site.do(block("backup.md", "## Creating a backup"), "node1")
     assert site.do(f"stat -c '%a %U' {FILE}; cp -p {FILE} /lab/", "node1") == "600 root\n"
 
 
@@ -58,14 +58,14 @@ def test_a_cluster_comes_back_on_fresh_machines_and_starts_nothing_until_it_is_t
 
         fresh(site, "node1", "node2")
         before = starts(site)
-        (line,) = block("upgrade.md", "Bring the file there").commands
+        (line,) = block("backup.md", "## Restoring a cluster").commands
         restore = f"pacekeeper {line}"  # Debian's crmsh is on these machines, and has the name until they are nodes
         site.do(f"head -c 3000 {FILE} >/root/cut.tar.gz; mv /lib/systemd/system/nginx.service /root", "node1")
         assert "is damaged" in site.ask(restore.replace(FILE, "/root/cut.tar.gz"), "node1")
         assert "install the package nginx" in site.ask(restore, "node1")
         site.do("mv /root/nginx.service /lib/systemd/system; test ! -e /etc/ha.d/ha.cf", "node1")
 
-        assert "enter the same on node2" in site.do(f"{restore} 2>&1", "node1")
+        assert "run the same command on node2" in site.do(f"{restore} 2>&1", "node1")
         assert "crm maintenance off" in site.do(f"{restore} 2>&1", "node2")
         site.wait_online()
         site.settle()
@@ -73,7 +73,7 @@ def test_a_cluster_comes_back_on_fresh_machines_and_starts_nothing_until_it_is_t
         assert site.everywhere(KEPT) == [files, files]
         site.do("test -x /usr/local/lib/alerts/pager; crm console status", "node2")
 
-        site.do(block("upgrade.md", "make sure that the old machines are off"))
+        site.do(block("backup.md", "Verify that the old machines are powered off"))
         site.wait_running("own")
         assert sorted(site.do("crm configure show").replace("\\", "").split()) == sorted(
             [*configuration.replace("\\", "").split(), "maintenance-mode=false"]
@@ -93,8 +93,8 @@ def test_a_restore_beside_nodes_that_run_starts_nothing_twice() -> None:
         twin = site.add()
         site.install([twin])
         site.do(f"hostname {at}; cp -p /lab/cluster.tar.gz {FILE}", twin)
-        (restore,) = block("upgrade.md", "Bring the file there").commands
-        assert "give it its old one" in site.ask(f"pacekeeper {restore}", twin)
+        (restore,) = block("backup.md", "## Restoring a cluster").commands
+        assert "configure the node's old address" in site.ask(f"pacekeeper {restore}", twin)
         moved = f"pacekeeper {restore} {site[at].address}={site[twin].address}"
         assert "a node still runs at the old address" in site.ask(moved, twin)
         site.do("test ! -e /etc/ha.d/ha.cf", twin)
@@ -107,7 +107,7 @@ def test_a_restore_beside_nodes_that_run_starts_nothing_twice() -> None:
         move(site, other, new)
         site.do(f"crm cluster address {old} {new}", at)
         addresses = {"10.0.0.1=10.0.1.1": f"{old}={new}", "10.0.0.2=10.0.1.2": ""}
-        (line,) = block("upgrade.md", "Machines with other addresses").replacing(addresses).commands
+        (line,) = block("backup.md", "### Restoring to different IP addresses").replacing(addresses).commands
         said = site.do(f"pacekeeper {line} 2>&1", other)
         assert f"has joined {at}" in said
         assert "maintenance" not in said

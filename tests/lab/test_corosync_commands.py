@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from lab.namespaces.node import INTERFACE
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, join_line, machines
 from tests.lab.manual_service import give_service, install_by_apt, serves, starts, survives_a_power_cut_and_a_reboot
+from tests.lab.test_upgrade_page import restart_in_maintenance
 from tests.manual import block
 
 WATCHED = (
@@ -48,7 +51,7 @@ def value(site: Site, key: str, on: str = "") -> str:
 
 def begin(site: Site, *others: str, options: str = "") -> None:
     """A cluster of node1 and these, with the times of a machine that has other things to do, and fencing."""
-    (init,) = block("corosync.md", "## A new cluster").commands
+    (init,) = block("corosync.md", "## Creating a cluster").commands
     site.do(f"{init} {options}; crm cluster add --withdraw; crm cluster timing set 6", "node1")
     for name in others:
         join(site, name)
@@ -76,9 +79,11 @@ def test_nodes_come_and_go_while_the_service_runs() -> None:
         site.install()
         site.everywhere("systemctl start corosync")  # with its example, as after its installation
         site.do(f"cp {CONF} example; sed -i 's/127.0.0.1/{site['node1'].address}/' {CONF}")
-        assert "corosync runs on this machine" in refused(site, "pacekeeper crm cluster init -y --engine corosync")
+        assert "corosync is running on this machine" in refused(
+            site, "pacekeeper crm cluster init -y --engine corosync"
+        )
         site.do("systemctl stop corosync")
-        assert "is that of another cluster" in refused(site, "pacekeeper crm cluster init --engine corosync")
+        assert "belongs to another cluster" in refused(site, "pacekeeper crm cluster init --engine corosync")
         site.do(f"grep -q 'cluster_name: debian' {CONF}; test ! -e /etc/ha.d/ha.cf")
         begin(site)
         site.do("grep -q 'cluster_name: debian' /etc/corosync/before-*/corosync.conf")
@@ -110,14 +115,12 @@ def test_nodes_come_and_go_while_the_service_runs() -> None:
         # The only link of a node gets another address; it comes back with the key that is in force.
         old, new = site["node3"].address, "172.16.20.77"
         assert "'crm cluster stop' on node3 first" in refused(site, f"crm cluster address {old} {new}")
-        address, start = (
-            block("corosync.md", "give the machine its new address").replacing({"OLD": old, "NEW": new}).commands
-        )
+        addresses = {"10.0.0.2": old, "10.0.0.12": new}
         site.do(f"crm cluster stop; ip address del {old}/16 dev {INTERFACE}", "node3")
         site.do(f"{NO_COROSYNC}; ip address add {new}/16 dev {INTERFACE}", "node3")
         site.everywhere(f"cp /etc/hosts hosts; sed 's/{old}/{new}/' hosts >/etc/hosts")
-        site.do(address)
-        site.do(f"{address}; {start}", "node3")
+        site.do(block("corosync.md", "### Changing the address of the only link").replacing(addresses))
+        site.do(block("corosync.md", "Repeat the change on the stopped node").replacing(addresses), "node3")
         site.wait_online()
         is_well(site)
 
@@ -148,7 +151,7 @@ def test_health_names_its_causes_and_a_second_link_lets_a_node_move() -> None:
         before = ring(site)
 
         site.do(FIREWALL.format("iifname eth1 drop"), "node3")
-        site.says("crm cluster health", "node3 and the other nodes do not hear each other on link ring1")
+        site.says("crm cluster health", "node3 and the other nodes cannot reach each other on link ring1")
         site.do(
             f"{NO_FIREWALL}; ip address del {second['node3']}/24 dev eth1; ip address add 10.9.0.77/24 dev eth1",
             "node3",
@@ -159,25 +162,25 @@ def test_health_names_its_causes_and_a_second_link_lets_a_node_move() -> None:
 
         site.do("crm corosync set totem.crypto_cipher none; crm corosync set totem.crypto_hash none", "node2")
         assert "corosync.conf differs between node1, node3 and node2" in site.ask("crm cluster health")
-        assert "push' comes first" in refused(site, "crm corosync reload")
-        assert "node2: its /etc/corosync/corosync.conf is another one" in refused(site, "crm cluster timing set 8")
+        assert "push' first" in refused(site, "crm corosync reload")
+        assert "node2: /etc/corosync/corosync.conf differs on this node" in refused(site, "crm cluster timing set 8")
         assert "+    crypto_cipher: none" in refused(site, "crm corosync diff")
         site.do("crm corosync push", "node2")
-        assert "goes on without that: totem.crypto_cipher" in site.ask("crm cluster health")
-        assert "may lose a node" in refused(site, "crm corosync reload")
+        assert re.search(r"changes that are not applied on .*: totem.crypto_cipher", site.ask("crm cluster health"))
+        assert "may cause the loss of a node" in refused(site, "crm corosync reload")
         site.do("crm maintenance on; crm cluster restart --all")
         site.wait_online()
         site.do("crm cluster wait_for_startup 300; crm maintenance off")
-        site.says("crm cluster health", "Corosync does not encrypt")
+        site.says("crm cluster health", "Corosync traffic is not encrypted")
         site.do("crm cluster rotate-key")
         is_well(site)
 
         site.do("heartbeat stop", "node3")
-        site.says("crm cluster health", "on node3 Corosync runs without Pacekeeper")
-        assert "would keep its old files" in refused(site, "crm cluster rotate-key")
+        site.says("crm cluster health", "Corosync is running without Pacekeeper on node3")
+        assert "would not receive the change" in refused(site, "crm cluster rotate-key")
         site.do(FIREWALL.format("tcp dport 694 drop") + "\nnft add rule inet firewall in tcp sport 694 drop", "node3")
         site.do("heartbeat start", "node3")
-        site.says("crm cluster health", "but have no TCP connection", "of the streams (694")
+        site.says("crm cluster health", "but have no TCP connection", "TCP port (694")
         site.do(f"{NO_FIREWALL}; crm cluster stop", "node3")
 
         # With one of three off, no other one may go; and who missed a change of the list stays out.
@@ -202,21 +205,18 @@ def test_restarts_and_an_upgrade_go_node_by_node() -> None:
         give_service(site)
 
         old, corosyncs = daemons(), site.everywhere("pgrep -x corosync")
-        (install,) = block("upgrade.md", "Install the new version on all nodes").commands
+        (install,) = block("upgrade.md", "Install the new package on all nodes").commands
         install_by_apt(site, install, debian_package.following())
-        first, *on_each, last = block("upgrade.md", "Then let the nodes change over").commands
-        site.do(first)
-        for name in site.names:
-            site.do("\n".join(on_each), name)
-        site.do(last)
-        site.settle()
+        restart_in_maintenance(site)
         assert not set(daemons()) & set(old)
         assert (starts(site), site.everywhere("pgrep -x corosync")) == (1, corosyncs)
 
+        site.do(block("corosync.md", "### Real-time scheduling"))
         for name, corosync in zip(site.names, corosyncs, strict=True):
-            site.do(block("corosync.md", "on one node after the other:"), name)
+            site.do(block("corosync.md", "To restart Corosync"), name)
             site.wait_online()
             assert site.do("pgrep -x corosync", name) != corosync
+            assert value(site, "system.sched_rr", name) == "no"
             serves(site)
         site.do("crm cluster stop --all")
         site.everywhere(f"{NO_COROSYNC}")
@@ -232,26 +232,28 @@ def test_restarts_and_an_upgrade_go_node_by_node() -> None:
 
 @pytest.mark.long(seconds=120, watches=(*WATCHED, "crmsh/levels/cluster_qdevice.py"))
 def test_a_quorum_device_is_set_up_with_ssh_and_without() -> None:
-    nodes, there = ("node1", "node2"), {"HOST": "node4"}
+    nodes, there = ("node1", "node2"), {"qnetd1": "node4"}
     with machines(4, packages=("openssh-server",)) as site:
         if site.ask("command -v corosync-qnetd corosync-qdevice | wc -l") != "2\n":
             pytest.skip("needs Debian's corosync-qnetd and corosync-qdevice")
         site.install((*nodes, "node3"))
         begin(site, "node2")
         give_service(site)
-        (set_up,) = block("corosync.md", "Where root can log in there by ssh:").replacing(there).commands
-        assert "node4 does not answer at port 5403" in refused(site, set_up)
+        (set_up,) = block("corosync.md", "## Adding a quorum device").replacing(there).commands
+        assert "node4 does not respond on port 5403" in refused(site, set_up)
         site.do("systemctl start corosync-qnetd", "node4")
-        assert "node4 is not reached over ssh" in refused(site, set_up)
+        assert "node4 is not reachable over ssh" in refused(site, set_up)
 
         theirs, ours = "/etc/corosync/qnetd/nssdb", "/etc/corosync/qdevice/net/nssdb"
         site.do(f"cp {theirs}/qnetd-cacert.crt /lab", "node4")
-        site.do(f"cd /lab\n{block('corosync.md', 'to one node, and there:').text}\ncp {ours}/qdevice-net-node.crq .")
         site.do(
-            f"cd /lab\n{block('corosync.md', 'to the third machine, and there:').text}\ncp {theirs}/cluster-shop.crt .",
+            f"cd /lab\n{block('corosync.md', 'create a certificate request:').text}\ncp {ours}/qdevice-net-node.crq ."
+        )
+        site.do(
+            f"cd /lab\n{block('corosync.md', 'sign the request there:').text}\ncp {theirs}/cluster-shop.crt .",
             "node4",
         )
-        site.do(f"cd /lab\n{block('corosync.md', 'back to that node:').replacing(there).text}")
+        site.do(f"cd /lab\n{block('corosync.md', 'Import the certificate').replacing(there).text}")
         site.says("crm corosync status quorum", "Total votes:      3", "Qdevice", on="node2")
         is_well(site)
 
@@ -265,10 +267,10 @@ def test_a_quorum_device_is_set_up_with_ssh_and_without() -> None:
         is_well(site)
 
         site.do("systemctl stop corosync-qnetd", "node4")
-        site.says("crm cluster health", "the quorum device is not reached from node1, node2")
+        site.says("crm cluster health", "the quorum device is unreachable from node1, node2")
         site.do("systemctl start corosync-qnetd", "node4")
         site.do("systemctl stop corosync-qdevice", "node2")
-        site.says("crm cluster health", "the daemon of the quorum device does not run on node2")
+        site.says("crm cluster health", "corosync-qdevice is not running on node2")
         site.do("crm cluster start", "node2")
         is_well(site)
         survives_a_power_cut_and_a_reboot(site, *nodes)

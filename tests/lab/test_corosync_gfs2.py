@@ -32,7 +32,7 @@ HELD_BACK_S = 30
 
 def prepare(site: debian_site.Site) -> None:
     """As on a machine without Pacemaker's package, and with the times of a slow one."""
-    site.everywhere(block("cluster-filesystems.md", "`gfs2-utils` installed:"))
+    site.everywhere(block("cluster-filesystems.md", "## Setting up GFS2"))
     site.everywhere("rm -f /usr/lib/ocf/resource.d/pacemaker/controld")
     times = rf"/^\s*(token|consensus):/d; s/^totem \{{/&\n    token: {TOKEN_MS}/"
     site.everywhere(f"sed -i -E '{times}' /etc/corosync/corosync.conf")
@@ -51,9 +51,9 @@ def goes_on_writing(site: EmulatedSite, name: str) -> None:
 def set_up(site: EmulatedSite) -> None:
     site.wait_online("node1")
     name = site.do("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
-    making = block("cluster-filesystems.md", "a journal for each node:")
+    making = block("cluster-filesystems.md", "Create the filesystem")
     site.do(making.replacing({"mycluster": name, "/dev/sdb1": DISK}), "node1")
-    lines = block("cluster-filesystems.md", "In `crm configure`:").replacing({"/dev/sdb1": DISK})
+    lines = block("cluster-filesystems.md", "Enter the following in `crm configure`").replacing({"/dev/sdb1": DISK})
     assert "WARNING" not in site.do("crm configure load update -", "node1", POWER + lines.text)
     for each in site.names:
         site.says("cat /proc/mounts", "/srv/data gfs2", on=each)

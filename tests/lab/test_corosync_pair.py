@@ -1,4 +1,4 @@
-"""Two nodes on a real Corosync: each row of the table in two-nodes.md, with `two_node` and with a quorum device."""
+"""Two nodes on a real Corosync: each row of the table in quorum.md, with `two_node` and with a quorum device."""
 
 import re
 import time
@@ -32,10 +32,10 @@ class Pair:
         lab = self.lab
         everything = cib(lab, fencing=fencing, first="node1").replace('rsc="service"', 'rsc-pattern=".*"')
         lab.write_cib(everything, BOTH)
-        quorum = block("two-nodes.md", "Without a third machine, corosync.conf has").text
+        quorum = block("quorum.md", "## Two nodes with Corosync").text
         if device:
             examples = {"192.0.2.7": lab.add_node("third").address, "192.0.2.1": lab.add_node("router").address}
-            quorum = block("two-nodes.md", "in the place of `two_node`:").replacing(examples).text
+            quorum = block("quorum.md", "With a third machine").replacing(examples).text
             quorum = quorum.replace("model: net", _SOONER).replace("tls: on", "tls: off")
         lines = quorum.partition("corosync_votequorum\n")[2].rpartition("}")[0]
         options = corosync.CorosyncOptions(TOKEN_MS, lines)
@@ -101,16 +101,16 @@ class Pair:
 
     def comes_to(self, outcome: str) -> None:
         """Words of the manual's table."""
-        if outcome == "both, together":
+        if outcome == "no change":
             time.sleep(QUIET_S)
             self.serves("node1", BOTH)
             assert (self.fenced, self.writes("node1"), self.writes("node2")) == ([], True, True)
-        elif outcome == "nobody":
+        elif outcome == "all resources stop":
             for name in (name for name in BOTH if self.lab[name].is_on):
                 self.stands_back(name)
             assert self.fenced == []
         else:
-            winner, loser = {"n1": BOTH, "n2": BOTH[::-1]}[outcome]
+            winner, loser = {"n1 continues": BOTH, "n2 continues": BOTH[::-1]}[outcome]
             self.lab.wait_for("one is fenced", lambda: bool(self.fenced))
             assert self.fenced == [loser]
             self.serves(winner, (winner,))
@@ -146,21 +146,21 @@ class Pair:
 
 Step = Callable[[Pair], object]
 STEPS: dict[str, Step] = {
-    "n1 loses its power": lambda pair: pair.lab.power_cut("node1"),
+    "n1 loses power": lambda pair: pair.lab.power_cut("node1"),
     "n1 hangs": lambda pair: pair.lab["node1"].pause(),
-    "n1 reaches nobody": Pair.isolate,
-    "n1 is not heard by n2, but hears it": lambda pair: pair.lab.cut("node1", "node2", both=False),
-    "the nodes don't hear each other": lambda pair: pair.lab.cut("node1", "node2"),
-    "the address does not answer n1": lambda pair: pair.lab.cut("node1", "router"),
-    "the address is off": lambda pair: pair.lose("router"),
-    "qnetd is out of reach of n1": lambda pair: pair.lab.cut("node1", "third"),
-    "qnetd is off": lambda pair: pair.lose("third"),
+    "n1 loses all connectivity": Pair.isolate,
+    "packets from n1 to n2 are dropped": lambda pair: pair.lab.cut("node1", "node2", both=False),
+    "the path between the nodes fails": lambda pair: pair.lab.cut("node1", "node2"),
+    "n1 cannot reach the router": lambda pair: pair.lab.cut("node1", "router"),
+    "the router is down": lambda pair: pair.lose("router"),
+    "n1 cannot reach qnetd": lambda pair: pair.lab.cut("node1", "third"),
+    "qnetd is down": lambda pair: pair.lose("third"),
 }
 
 
 def rows(column: int) -> list[tuple[str, str]]:
     """What happens, with who serves then; a dash stands where that can't happen."""
-    section = (PAGES / "two-nodes.md").read_text().partition("## On Corosync")[2]
+    section = (PAGES / "quorum.md").read_text().partition("## Two nodes with Corosync")[2]
     cells = [
         line.strip("| ").split(" | ") for line in section.partition("|---|---|---|\n")[2].split("\n\n")[0].split("\n")
     ]
@@ -225,7 +225,7 @@ def test_without_fencing_the_loser_of_a_cut_has_stopped_before_the_winner_starts
 @pytest.mark.long(seconds=40, watches=WATCHES)
 def test_with_two_node_who_comes_up_alone_waits_for_a_person_and_writes_only_by_force() -> None:
     with paired(device=False) as pair:
-        happens(pair, "the nodes don't hear each other", "n1")
+        happens(pair, "the path between the nodes fails", "n1 continues")
         pair.lab.cut("node1", "node2")  # its reset has undone a part
         pair.start("node2")
         pair.stands_back("node2")
@@ -233,7 +233,7 @@ def test_with_two_node_who_comes_up_alone_waits_for_a_person_and_writes_only_by_
 
         pair.lab.power_cut("node1")
         pair.lab.fencing_refused = "its board has no power either"
-        for line in block("two-nodes.md", "lets a node of `two_node` go on:").replacing({"n2": "node1"}).commands:
+        for line in block("quorum.md", "cancel the wait:").replacing({"n2": "node1"}).commands:
             pair.lab["node2"].run(["sh", "-c", line.replace("corosync-", "/usr/sbin/corosync-")])
         pair.serves("node2", ("node2",))
         assert not pair.writes("node2")

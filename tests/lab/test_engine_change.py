@@ -44,7 +44,7 @@ def runs_on(site: Site, engine: str) -> None:
 
 
 def to_corosync(site: Site) -> None:
-    site.typed(" && ".join(block("corosync.md", "## Changing the engine").commands), answers=["y"])
+    site.typed(" && ".join(block("corosync.md", "## Switching the cluster stack").commands), answers=["y"])
     runs_on(site, "corosync")
 
 
@@ -58,7 +58,7 @@ def test_the_engine_is_changed_forth_and_back_while_the_services_run() -> None:
         assert "token 12000" in told
         assert f"node2: id 2, {site['node2'].address}" in told
         site.do("crm maintenance on; systemctl stop heartbeat", "node2")
-        assert "node2 would come back on the old engine" in site.ask("crm cluster engine corosync -y")
+        assert "(node2) would restart with the old stack" in site.ask("crm cluster engine corosync -y")
         site.do("systemctl start heartbeat", "node2")
         site.wait_online()
 

@@ -54,10 +54,13 @@ def site() -> Iterator[Site]:
 
 @pytest.mark.long(seconds=330, watches=WATCHED)
 def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
-    by_boards, by_hypervisor = here(block("fencing.md", "Scripts give the answers")).commands
+    assert "lanplus" in site.do(block("fencing.md", "## Choosing a fence device"))
+    by_boards = here(block("fencing.md", "## Guided setup"))
+    by_hypervisor = here(block("fencing.md", "two libvirt guests"))
     site.do(by_hypervisor)
     give_service(site)
-    ask_all, reset = here(block("fencing.md", "## Testing it before it is needed")).commands
+    (ask_all,) = block("fencing.md", "## Testing fencing").commands
+    (reset,) = here(block("fencing.md", "test a real reset of every node")).commands
     site.do(ask_all)
     site.typed(reset, "node1", ["node2"])
     assert [(action, name) for _, action, name in site.lab.fencings] == [("off", "node2"), ("on", "node2")]
@@ -70,12 +73,12 @@ def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
     assert '"secret"' not in site.do("cibadmin -Q --xpath \"//primitive[@id='fence-node1']\"")
     assert site.everywhere("cat /var/lib/pacekeeper/secrets/fence-node1/password", NODES) == ["secret", "secret"]
     survives_a_power_cut_and_a_reboot(site, *NODES, device_is_slow=True)
-    assert "node2" in site.do(here(block("fencing.md", "## Watching it")))
+    assert "node2" in site.do(here(block("fencing.md", "## Fencing history")))
 
 
 @pytest.mark.long(seconds=220, watches=WATCHED)
 def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> None:
-    board, strip, password, *rest = here(block("fencing.md", "### By hand")).commands
+    board, strip, password = here(block("fencing.md", "## Manual setup")).commands
     # The page shows one of each kind.
     site.do(board)
     site.do(board.replace("node1", "node2").replace(BOARDS["node1"], BOARDS["node2"]))
@@ -83,10 +86,10 @@ def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> N
     site.do(strip.replace("pdu-a", "pdu-b").replace(*STRIPS))
     for node in NODES:
         site.do(password.replace("node1", node), stdin="secret\n")
-    site.do("\n".join(rest))
-    site.do(here(block("fencing.md", "Levels say more")))
+    site.do(block("fencing.md", "Then enable fencing"))
+    site.do(here(block("fencing.md", "## Fencing levels")))
     give_service(site)
-    site.do(here(block("fencing.md", "Single questions")))
+    site.do(here(block("fencing.md", "To check a single device")))
     assert "wrong" not in site.do("crm cluster health")
 
     # Its board goes dark with a node.
@@ -108,7 +111,7 @@ def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> N
     site.power_cut(lost)
     site.says("crm cluster health", f"fencing of {lost} has failed", on=other)
     assert not site[other].has_address("172.16.20.50")
-    site.do(block("fencing.md", "have somebody pull its power. Then say so").replacing({"n1": lost}), other)
+    site.do(block("fencing.md", "### Confirming fencing manually").replacing({"n1": lost}), other)
     assert serves(site, but_on=lost, on=other) == other
 
 
@@ -118,7 +121,8 @@ def test_a_password_that_was_changed_at_the_board_is_found_by_health_and_its_adv
     site.configure(f"primitive board stonith:fence_ipmilan {board} op monitor interval=5s timeout=40s\n")
     site.wait_running("board")
     site.do("sed -i s/secret/other/ node2; systemctl restart board-node2", RACK)
-    told = tells(site, r"^wrong  board runs nowhere: its start failed on node1, node2: (.*), last .*: run '(crm .*)'$")
+    failed = r"^wrong  board is not running: its start failed on node1, node2: (.*), most recently .*: run '(crm .*)'$"
+    told = tells(site, failed)
     assert told[1].startswith("Failed: Unable to obtain")
     assert told[1].endswith("(wrong user, password, address or plug?)")
     site.do("crm resource param board set password other")

@@ -121,9 +121,11 @@ def change_over(site: Site, first: str, second: str) -> None:
     if "track_process" not in first:  # whose events the kernel tells no namespace
         served_by(site, "node1")
     names = {"n1": "node1", "n2": "node2"}
-    preview = block("from-keepalived.md", "## Changing over").replacing(names)
-    assert "WARNING: on node1, node2: keepalived still runs" in site.ask(f"cd /root; {preview.commands[0]}", "node1")
-    importing = block("from-keepalived.md", "and at once on n1").replacing(names)
+    preview = block("from-keepalived.md", "## Migration procedure").replacing(names)
+    assert "WARNING: on node1, node2: keepalived is still running" in site.ask(
+        f"cd /root; {preview.commands[0]}", "node1"
+    )
+    importing = block("from-keepalived.md", "Run the import on n1").replacing(names)
     assert "nothing was imported: the nodes are not ready" in site.ask(f"cd /root; {importing.commands[0]}", "node1")
     for name in ("node2", "node1"):
         site.do(block("from-keepalived.md", "the MASTER last"), name)
@@ -209,7 +211,7 @@ def test_a_router_moves_whole_with_its_hardware_address_and_says_when_a_switch_s
         f"add rule netdev port in ether daddr {MAC} drop'; {LAN}",
         "node1",
     )
-    site.says("crm_mon -1rf", f"a switch swallows {MAC}", on="node2")
+    site.says("crm_mon -1rf", f"a switch drops frames from {MAC}", on="node2")
     served_by(site, "node2")
     assert is_at_the_router()
 

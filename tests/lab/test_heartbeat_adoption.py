@@ -59,9 +59,9 @@ def holds(site: Site, name: str, what: str) -> None:
 
 def come_over(site: Site) -> None:
     for name in ("node2", "node1"):
-        agree_to(site, block("from-heartbeat.md", "first on the node that runs nothing:").commands, name)
+        agree_to(site, block("from-heartbeat.md", "first on the passive node").commands, name)
     site.wait_online()
-    site.do(block("from-heartbeat.md", "In the end, on any node:"))
+    site.do(block("from-heartbeat.md", "end maintenance mode on either node:"))
     site.settle()
     assert site.do("crm_mon -1").count("Started node1") == 3
 
@@ -70,15 +70,16 @@ def come_over(site: Site) -> None:
 def test_a_cluster_of_heartbeat_comes_over_and_goes_back_under_a_client(site: Site) -> None:
     with page_is_never_away(site):
         before = site.do(PROCESSES)
-        trial = block("from-heartbeat.md", "what is in the way:")
+        trial = block("from-heartbeat.md", "## Migrating without downtime")
         assert "postgresql" in site.do(trial, "node2")
         # The node with the services can't go first: the other one would take them over.
-        assert "node2 would take them over: begin on node2" in site.ask(trial.commands[0], "node1")
+        refusal = "node2 would take them over: run 'pacekeeper crm cluster adopt' on node2 first"
+        assert refusal in site.ask(trial.commands[0], "node1")
         come_over(site)
 
-        back = block("from-heartbeat.md", "## Going back").commands
-        assert "begin on node1" in site.ask(f"{back[0]} -y", "node2")
-        assert "would go back" in site.do(f"{back[0]} --dry-run", "node1")
+        back = block("from-heartbeat.md", "### Rolling back to Heartbeat").commands
+        assert "roll back node1 first" in site.ask(f"{back[0]} -y", "node2")
+        assert "would be rolled back" in site.do(f"{back[0]} --dry-run", "node1")
         for name in ("node1", "node2"):
             agree_to(site, back, name)
         holds(site, "node2", "none")
@@ -93,9 +94,9 @@ def test_a_cluster_of_heartbeat_comes_over_and_goes_back_under_a_client(site: Si
 
 @pytest.mark.long(seconds=110, watches=WATCHES)
 def test_a_cluster_of_heartbeat_comes_over_at_once(site: Site) -> None:
-    site.everywhere(block("from-heartbeat.md", "wrong in them or ignored:"))
-    site.everywhere(block("from-heartbeat.md", "Stop the old Heartbeat"))
-    site.everywhere(block("from-heartbeat.md", "Only then, on all nodes:"))
+    site.everywhere(block("from-heartbeat.md", "## Migrating with downtime"))
+    site.everywhere(block("from-heartbeat.md", "Stop Heartbeat on all nodes"))
+    site.everywhere(block("from-heartbeat.md", "After Heartbeat has stopped"))
     site.wait_online()
     serving = site.wait_running("nginx")
     site.settle()

@@ -1,4 +1,4 @@
-"""The nodes that come and go in docs/user/operation.md, typed as it stands."""
+"""The nodes that come and go in docs/user/nodes.md, typed as it stands."""
 
 import pytest
 
@@ -6,13 +6,19 @@ from tests.lab.debian_site import Site, cluster, join_line
 from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-WATCHED = ("docs/user/operation.md", "host/joining/", "crmsh/levels/cluster_", "crmsh/levels/node_removal.py")
+WATCHED = (
+    "docs/user/nodes.md",
+    "docs/user/maintenance.md",
+    "host/joining/",
+    "crmsh/levels/cluster_",
+    "crmsh/levels/node_removal.py",
+)
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 
 def join(site: Site, member: str, new: str) -> str:
     """The two lines, the second on a terminal, where a question gets a yes; returns what that one says."""
-    add, example = block("operation.md", "## A new node").commands
+    add, example = block("nodes.md", "## Adding a node"), block("nodes.md", "It has this form:").text
     line = join_line(site.do(add, member))
     assert line.split()[:3] == example.split()[:3]
     site.install([new])
@@ -33,14 +39,15 @@ def test_a_new_machine_takes_the_place_of_a_dead_node_and_one_gets_another_addre
         site.replace(dead)
         site.says("crm cluster health", f"fencing of {dead} has failed", on=other)
         site.boot(dead)
-        assert "off for good" in join(site, other, dead)
+        assert "permanently powered off" in join(site, other, dead)
         site.lab.fencing_refused = ""
         serves(site, on=other)
         site.do("stonith_admin --cleanup -H '*'", other)
 
         old, new = site["node2"].address, "172.16.20.42"
-        moved = {"10.0.0.2/24": f"{old}/16", "10.0.0.12/24": f"{new}/16", "10.0.0.2": old, "10.0.0.12": new}
-        on_the_node, anywhere = block("operation.md", "## A node that gets another address").replacing(moved).commands
+        moved = {"10.0.0.2/24": f"{old}/16", "10.0.0.12/24": f"{new}/16"}
+        on_the_node = block("nodes.md", "## Changing a node's IP address").replacing(moved)
+        anywhere = block("nodes.md", "update ha.cf everywhere").replacing({"10.0.0.2": old, "10.0.0.12": new})
         move(site, "node1")
         site.do(on_the_node, "node2")
         site["node2"].address = new
@@ -57,12 +64,17 @@ def test_a_node_comes_and_two_go_for_good() -> None:
         third = site.add()
         join(site, "node1", third)
         site.do("crm resource param power set pcmk_host_list 'node1 node2 node3'")
-        site.do(block("operation.md", "## Is all as it should be?"))
-        site.do(block("operation.md", "## Started by systemd"), third)
+        site.do(block("nodes.md", "## Checking the nodes"))
+        site.do(block("maintenance.md", "## Starting and stopping a node"), third)
+        move(site, third)
+        site.do(block("maintenance.md", "## Standby").replacing({"n1": third}))
+        assert serves(site) != third
+        site.do(block("maintenance.md", "When the work is finished").replacing({"n1": third}))
         move(site, third)
         survives_a_power_cut_and_a_reboot(site)
 
-        leave, remove = block("operation.md", "## A node that goes for good").replacing({"n3": third}).commands
+        (leave,) = block("nodes.md", "## Removing a node").commands
+        (remove,) = block("nodes.md", "remove it from another node").replacing({"n3": third}).commands
         move(site, "node2")
         site.typed(leave, "node2", ["y"])
         move(site, "node1")

@@ -18,7 +18,7 @@ MEASURED = "/var/lib/pacekeeper/times.json"
 
 @pytest.mark.long(
     seconds=40,
-    watches=("heartbeat/daemon/latency_meter.py", "manage/actions/heartbeat_timing.py", "docs/user/timing.md"),
+    watches=("heartbeat/daemon/latency_meter.py", "manage/actions/heartbeat_timing.py", "docs/user/timeouts.md"),
 )
 def test_a_pause_is_measured_and_told_and_the_deadtime_that_it_allows_is_set_while_all_goes_on(make_cluster):
     cluster = make_cluster(3, start=False)
@@ -34,17 +34,17 @@ def test_a_pause_is_measured_and_told_and_the_deadtime_that_it_allows_is_set_whi
     third.run(["rm", MEASURED])
     lab.start()
     cluster.wait_running(on="node1")
-    ask, set_them = block("timing.md", "## Measuring").text, block("timing.md", "## Setting it").text
+    ask, set_them = block("timeouts.md", "## Measuring").text, block("timeouts.md", "## Changing deadtime").text
 
     def said(line):
         done = first.run(["sh", "-c", line], check=False)
         return done.returncode, done.stdout + done.stderr
 
-    assert "are measured on node3 from now on" in said(ask)[1]
+    assert "are now measured continuously on node3" in said(ask)[1]
     assert "not every node has measured for an hour" in said(set_them)[1]
     lab.wait_for("node3 keeps what it measures", lambda: third.file(MEASURED).exists())
     third.stop()
-    assert "node3 would come back with other times" in said("crm -F cluster timing set 5")[1]
+    assert "(node3) would rejoin with different timeouts" in said("crm -F cluster timing set 5")[1]
     third.run(["sh", "-c", f"cat >{MEASURED}"], stdin='[{"day":1,"measured_ms":3600000}]')
     cause = boottime_ms()
     third.start()
@@ -65,7 +65,7 @@ def test_a_pause_is_measured_and_told_and_the_deadtime_that_it_allows_is_set_whi
     before = views()
     code, text = said(set_them)
     assert code == 0, text
-    deadtime_ms = int(re.search(r"deadtime (\d+)ms, in ha.cf and in force", text)[1])
+    deadtime_ms = int(re.search(r"deadtime (\d+)ms, applied and saved in ha.cf", text)[1])
     assert said(ask)[1].count(f" {deadtime_ms}ms ") >= 3
     assert "initdead 60\n" in third.run(["cat", "/etc/ha.d/ha.cf"]).stdout
     assert third.run(["heartbeat", "reload"]).stdout.startswith("nothing in ha.cf and authkeys has changed")
@@ -78,7 +78,7 @@ def test_a_pause_is_measured_and_told_and_the_deadtime_that_it_allows_is_set_whi
     first.pause()
     time.sleep(0.55 * deadtime_ms / 1000)
     first.resume()
-    lab.wait_for("it is told", lambda: "nearly lost: node1 stood still" in said("cat /var/tmp/told")[1])
+    lab.wait_for("it is told", lambda: "nearly lost: node1 was paused" in said("cat /var/tmp/told")[1])
     assert views() == before
 
     cause = boottime_ms()

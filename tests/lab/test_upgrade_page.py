@@ -11,6 +11,14 @@ WATCHED = ("docs/user/upgrade.md", "packages/", "host/install/")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 
+def restart_in_maintenance(site: Site) -> None:
+    site.do(block("upgrade.md", "turn on maintenance mode"))
+    for name in site.names:
+        site.do(block("upgrade.md", "Restart the cluster software on one node at a time"), name)
+    site.do(block("upgrade.md", "When all nodes are back online"))
+    site.settle()
+
+
 def versions(site: Site) -> set[str]:
     """The folders from which the nodes' daemons run."""
     commands = site.everywhere("tr '\\0' ' ' </proc/$(systemctl show heartbeat -p MainPID --value)/cmdline")
@@ -25,16 +33,11 @@ def test_the_released_package_is_upgraded_under_a_running_service() -> None:
         give_service(site)
         old = versions(site)
 
-        (install,) = block("upgrade.md", "Install the new version on all nodes").commands
+        (install,) = block("upgrade.md", "Install the new package on all nodes").commands
         install_by_apt(site, install, debian_package.current())
         assert versions(site) == old
         site.do(block("upgrade.md", "## Before"))
-        begin, *on_each, end = block("upgrade.md", "Then let the nodes change over").commands
-        site.do(begin)
-        for name in site.names:
-            site.do("\n".join(on_each), name)
-        site.do(end)
-        site.settle()
+        restart_in_maintenance(site)
         assert len(versions(site) - old) == 1
         assert not versions(site) & old
         assert starts(site) == 1
@@ -46,35 +49,33 @@ def test_the_released_package_is_upgraded_under_a_running_service() -> None:
 @pytest.mark.long(seconds=150, watches=WATCHED)
 def test_node_by_node_without_maintenance_leads_back_to_the_released_package() -> None:
     released = debian_package.of_release()
-    (install,) = block("upgrade.md", "Install the new version on all nodes").commands
-    stop, *rest = block("upgrade.md", "On one node after the other").commands
+    (install,) = block("upgrade.md", "Install the new package on all nodes").commands
     with cluster() as site:
         give_service(site)
         for name in site.names:
-            site.do(stop, name)
+            site.do(block("upgrade.md", "## Upgrading with failover"), name)
             install_by_apt(site, install, released, name)
-            site.do("\n".join(rest), name)
+            site.do(block("upgrade.md", "Install the other version"), name)
         assert [version.partition("-")[0] for version in versions(site)] == ["0.1.0"]
         serves(site)
         site.wait_online()
         assert site.lab.fencings == []
 
 
-@pytest.mark.long(seconds=110, watches=("docs/user/upgrade.md",))
+@pytest.mark.long(seconds=110, watches=("docs/user/backup.md",))
 def test_a_cluster_goes_back_to_an_earlier_configuration_and_begins_all_over() -> None:
     def shown() -> str:
         return site.do("crm configure show")
 
     with cluster() as site:
         give_service(site)
-        save, try_out, load = block("upgrade.md", "From a file, which has the passwords").commands
-        site.do(save)
+        try_out, load = block("backup.md", "first preview the changes"), block("backup.md", "Then load the file")
+        site.do(block("backup.md", "## Exporting and loading the configuration"))
         good = shown()
 
         site.do("crm configure property batch-limit=2; crm configure property batch-limit=3")
-        assert "changed: cib-bootstrap-options" in site.do(block("upgrade.md", "## Back to an earlier configuration"))
-        shell, *lines = block("upgrade.md", "what was changed after each").commands
-        site.do(shell, stdin="\n".join(lines) + "\n")
+        assert "changed: cib-bootstrap-options" in site.do(block("backup.md", "## Rolling back a configuration change"))
+        site.do("crm configure", stdin=block("backup.md", "load a version by its number").text + "commit\n")
         assert shown() == good
 
         site.do("crm configure property batch-limit=4")
@@ -83,8 +84,9 @@ def test_a_cluster_goes_back_to_an_earlier_configuration_and_begins_all_over() -
         site.do(load)
         assert shown() == good
 
-        for line in block("upgrade.md", "## All over again").commands:
-            site.everywhere(line)
+        for name in site.names:
+            site.do(block("backup.md", "## Erasing the configuration"), name)
+        site.everywhere(block("backup.md", "has succeeded on all nodes"))
         site.wait_online()
         assert "primitive" not in shown()
         site.do(load)

@@ -12,13 +12,13 @@ RUNS = "ls /run/resource-agents"
 
 def prepare(site: Site) -> None:
     site.configure("primitive job ocf:pacekeeper:Dummy\nlocation first job 100: node1\n")
-    site.everywhere(f"echo '{block('fencing.md', 'in ha.cf of each of them').text.strip()}' >>/etc/ha.d/ha.cf")
+    site.everywhere(f"echo '{block('sbd.md', 'Add this line to ha.cf').text.strip()}' >>/etc/ha.d/ha.cf")
 
 
 def test_a_node_that_is_cut_off_is_reset_before_its_service_starts_elsewhere() -> None:
     with emulated(3, before=prepare) as site:
         site.wait_online("node2")
-        site.do(block("fencing.md", "watchdog /dev/watchdog"), "node2")
+        site.do(block("sbd.md", "Then enable watchdog fencing"), "node2")
         for name in site.names:
             site.says("heartbeat status", "armed, and resets this node when it is cut off", on=name)
         site.says(RUNS, "job", on="node1")

@@ -41,8 +41,14 @@ def fence_through_a_disk(site: EmulatedSite) -> None:
     instead = {"/dev/disk/by-id/scsi-1234-part1": f"{DISK}sbd"}
     follow(site, page("sbd", instead=instead))
     told = page("sbd", instead=instead)
-    manual = block("fencing.md", "## Through a shared disk").replacing({"/dev/disk/by-id/scsi-1-part1": f"{DISK}sbd"})
-    assert manual.commands == [*(commands.strip() for _, commands in told.steps), told.command]
+    disk = {"/dev/disk/by-id/scsi-1-part1": f"{DISK}sbd"}
+    manual = [
+        *block("sbd.md", "Initialise the disk").replacing(disk).commands,
+        *block("sbd.md", "To start SBD").commands,
+        *block("sbd.md", "check that all nodes monitor the disk").commands,
+        *block("sbd.md", "create the fence device").replacing(disk).commands,
+    ]
+    assert manual == [*(commands.strip() for _, commands in told.steps), told.command]
 
 
 def serve(site: EmulatedSite) -> None:

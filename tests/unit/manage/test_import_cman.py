@@ -102,10 +102,10 @@ def fails(resource, node):
 
 def test_the_example_of_the_manual_shows_no_password_and_is_taken_once(tmp_path):
     (tmp_path / "cib.xml").write_text(cib(("n1", "n2")))
-    (file := tmp_path / "cluster.conf").write_text(block("from-cman.md", "A shop on two nodes:").text)
+    (file := tmp_path / "cluster.conf").write_text(block("from-cman.md", "## Example").text)
     ran = run(tmp_path / "cib.xml", f"configure import {file}")
     assert not ran.failed, ran.err
-    for line in block("from-cman.md", "that becomes:").text.splitlines():
+    for line in block("from-cman.md", "these constraints:").text.splitlines():
         assert line.strip() in ran.out
     assert 'pcmk_host_map="n1:1;n2:2"' in ran.out
     assert "secret" not in ran.out + ran.err
@@ -229,7 +229,11 @@ def test_actions_set_intervals_and_only_enforced_timeouts_get_shorter():
 def test_what_has_no_counterpart_is_named_with_its_line_and_keeps_its_service_stopped():
     tree = f'\n<tomcat-6 name="t" shutdown_wait="3">{script("a")}</tomcat-6>'
     made = Imported(conf(service(tree, 'nfslock="1"') + '\n<pvevm vmid="100"/>', '<logging debug="on"/>'))
-    for text in ("<tomcat-6>: add a resource for it to s (f:5)", "nfslock of <service> (f:4)", "<pvevm> (f:6)"):
+    for text in (
+        "<tomcat-6>: add an equivalent resource to s manually (f:5)",
+        "nfslock of <service> (f:4)",
+        "<pvevm> (f:6)",
+    ):
         assert text in made.said
     assert "<logging> (f:3)" in made.said
     assert made.members("s") == ["script-a"]
@@ -280,7 +284,7 @@ def test_a_cluster_keeps_the_devices_that_it_has():
     text = conf(service(), DEVICES, fence='<fence><method><device name="a"/></method></fence>')
     made = Imported(text, cib(resources='<primitive id="own" class="stonith" type="fence_sbd"/>'))
     assert list(made.devices()) == ["own"]
-    assert "those of the file are not taken" in made.said
+    assert "the fence devices in the file are not imported" in made.said
 
 
 def test_the_vote_and_the_resets_of_a_quorum_disk_are_left_to_a_person():
@@ -293,7 +297,7 @@ def test_the_vote_and_the_resets_of_a_quorum_disk_are_left_to_a_person():
 
 def test_the_steps_for_sbd_are_those_of_the_manual():
     said = Imported(conf(service(), '<quorumd device="/dev/disk/by-id/scsi-1-part1"/>')).said
-    steps = [line for line in block("fencing.md", "## Through a shared disk").commands if line != "crm sbd status"]
+    steps = [block("sbd.md", after).text.strip() for after in ("Initialise the", "To start SBD", "create the fence")]
     assert re.search(".*".join(re.escape(f"'{step}'") for step in steps), said)
 
 
@@ -334,7 +338,7 @@ def test_autostart_is_taken_over_also_where_a_service_stays_stopped_for_another_
 
 def test_heuristics_that_reboot_no_node_stop_nothing():
     made = Imported(conf(service(), '<quorumd reboot="0"><heuristic program="a"/></quorumd>'))
-    assert (made.copy.find("heuristic"), "only takes the disk's votes" in made.said) == (None, True)
+    assert (made.copy.find("heuristic"), "only removes the quorum disk's votes" in made.said) == (None, True)
 
 
 @pytest.mark.parametrize(
@@ -343,7 +347,7 @@ def test_heuristics_that_reboot_no_node_stop_nothing():
 )
 def test_without_fencing_nothing_with_data_is_started(inside, fence, is_stopped):
     made = Imported(conf(service(inside), DEVICES, fence=fence))
-    assert ("Stopped" in made.line("s"), "fencing is off" in made.said) == (is_stopped, not fence)
+    assert ("Stopped" in made.line("s"), "fencing is disabled" in made.said) == (is_stopped, not fence)
 
 
 def test_this_node_is_asked_whether_the_old_cluster_still_serves():
@@ -351,8 +355,9 @@ def test_this_node_is_asked_whether_the_old_cluster_still_serves():
     text = conf(service('<ip address="192.0.2.1/24"/>'), nodes=nodes)
     proposal = propose([Source("f", text.encode())], WorkingCopy.from_bytes(cib(nodes).encode()))
     assert [each.otherwise for each in proposal.requirements] == [
-        "f:4: 192.0.2.1 answers, so its service still runs somewhere and would run twice",
-        "rgmanager still runs",
+        "f:4: 192.0.2.1 responds to ping, so its service is still running and would run twice. "
+        "Stop the service in the old cluster first",
+        "rgmanager is still running: stop it on all nodes first",
     ]
 
 
@@ -386,7 +391,7 @@ def test_a_crash_dump_is_waited_for_as_long_as_before_and_another_name_for_a_nod
     devices = '<fencedevices><fencedevice name="k" agent="fence_kdump" timeout="120"/></fencedevices>'
     made = Imported(conf(more=devices, fence='<fence><method><device name="k" nodename="NODE-b"/></method></fence>'))
     assert made.devices()["fence-k"].items() >= {"timeout": "120", "pcmk_off_timeout": "135s"}.items()
-    assert "own name, and not n1-b" in made.said
+    assert "cluster node name instead of n1-b" in made.said
 
 
 def with_device(agent, given):
@@ -404,8 +409,8 @@ def test_a_slow_device_has_the_time_to_switch_off_and_on(given, timeout):
 
 def test_what_drbd_overtakes_is_told():
     drbd = f'<drbd name="r" resource="r0">{DISK}</drbd>'
-    assert "DRBD now comes before the <script> of line 4" in Imported(conf(service(script("a", inside=drbd)))).said
-    assert "comes before" not in Imported(conf(service(drbd))).said
+    assert "DRBD now starts before the <script> on line 4" in Imported(conf(service(script("a", inside=drbd)))).said
+    assert "starts before" not in Imported(conf(service(drbd))).said
 
 
 @pytest.mark.parametrize(
@@ -420,7 +425,7 @@ def test_what_drbd_overtakes_is_told():
 )
 def test_a_volume_that_nothing_activates_is_told(device, beside, is_told):
     made = Imported(conf(service(DISK.replace("/dev/d", f"/dev/{device}") + beside)))
-    assert ("if clvmd has activated" in made.said) == is_told
+    assert ("if clvmd used to activate" in made.said) == is_told
 
 
 @pytest.mark.parametrize(("agent", "name"), [("fence_lpar", "partition"), ("fence_drac5", "module_name")])
@@ -456,7 +461,7 @@ def test_a_mount_comes_after_the_script_that_brings_its_disk(nodes):
 def test_a_shared_mount_that_has_to_overtake_a_script_waits_for_a_person():
     made = Imported(conf(service(script("a", inside=GFS)) + service(GFS, name="t"), DEVICES, fence=BY_STRIP))
     assert all("Stopped" in made.line(name) for name in ("s", "t", "clusterfs-g-clone"))
-    assert "comes before the <script> of line 4" in made.said
+    assert "starts before the <script> on line 4" in made.said
 
 
 def test_a_shared_mount_comes_after_the_one_that_has_its_directory():
@@ -487,29 +492,35 @@ def test_nodes_that_have_not_come_over_get_names_like_those_that_have():
     rm = domain('restricted="1"', **{"A.example.org": 1, "b.example.org": 1}) + service(more='domain="D"')
     made = Imported(conf(rm, nodes=("A.example.org", "b.example.org")), cib(("a",)))
     assert made.line("s-domain").endswith("#uname ne a and #uname ne b")
-    assert "b is no node yet" in made.said
+    assert "b is not a cluster node yet" in made.said
 
 
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        (conf(service(), nodes=("n1", "n2", "n3-priv")), "f:2: the cluster has no node 'n3-priv': if it is n3"),
+        (
+            conf(service(), nodes=("n1", "n2", "n3-priv")),
+            "f:2: the cluster has no node 'n3-priv': if this node is now called n3",
+        ),
         (conf(service('<ip ref="x"/>')), 'f:4: <ip>: ref="x": <resources> has no such <ip>'),
         (conf(service('<ip address="300.1.1.1"/>')), "expected an IP address"),
         (conf(service('<fs name="d" device="/dev/d"/>')), "<fs>: expected the attribute mountpoint"),
         (conf(service(more='recovery="move"')), 'recovery="move": expected one of restart, relocate'),
         (conf(service(more='max_restarts="two"')), "expected a whole number"),
-        (conf(service("", 'depend="t"') + service("", 'depend="s"', "t")), "service:s, service:t wait for each other"),
+        (conf(service("", 'depend="t"') + service("", 'depend="s"', "t")), "loop between service:s, service:t"),
         (conf(service(more='depend="service:x"')), 'depend="service:x"'),
-        (conf(service() + "\n" + service()), "f:5: <service>: 's' is that of line 4 already"),
-        (conf(service(DISK) + service(DISK, name="t")), "the filesystem /dev/d is in 's' as well"),
-        (conf(service() + service(name="t")), "restricted domains without a common node would do"),
+        (conf(service() + "\n" + service()), "f:5: <service>: the name 's' is already used on line 4"),
+        (conf(service(DISK) + service(DISK, name="t")), "the filesystem /dev/d is also in 's'"),
+        (conf(service() + service(name="t")), "restricted domains without a common node"),
         (conf(fence='<fence><method><device name="x"/></method></fence>'), "no <fencedevice> with the name 'x'"),
-        (conf(more=DEVICES, fence='<fence><method><device name="a" ipaddr="c"/></method></fence>'), "another value"),
+        (
+            conf(more=DEVICES, fence='<fence><method><device name="a" ipaddr="c"/></method></fence>'),
+            "a different value",
+        ),
         (conf(), "no <service>, <vm> or fence device"),
         (conf("<service>"), "f:4: Opening and ending tag mismatch"),
         (conf(more='<fencedevice passwd="a&b;c"/>'), "f:3: an '&' has to be written as '&amp;'; nothing"),
-        (conf(service() + " " * 2**20), "more than the limit"),
+        (conf(service() + " " * 2**20), "exceeds the limit"),
     ],
     ids=lambda value: value[:30],
 )
@@ -528,7 +539,7 @@ def test_as_other_editors_save_it(encoding):
 def test_any_value_is_refused_or_stays_one_value():
     chance = random.Random(1)
     odd = ["meta", "rule", "n1", "1", "inf:", 'a"b', "a'b c", "a\\", "$id=x", "@x", "a\nb", "ä", "#", "-", "[", "a=b"]
-    text = block("from-cman.md", "A shop on two nodes:").text
+    text = block("from-cman.md", "## Example").text
     places = list(re.finditer(r'(\w+)="[^"]*"', text))
     taken = 0
     for found in chance.choices(places, k=120) + [each for each in places if each[1] == "passwd"] * 20:
@@ -547,7 +558,7 @@ def test_any_value_is_refused_or_stays_one_value():
 
 
 def test_the_file_of_that_name_that_ocfs2_has_is_told_apart() -> None:
-    with pytest.raises(NotImported, match="this is OCFS2's"):
+    with pytest.raises(NotImported, match="this is an OCFS2"):
         propose(
             [Source("cluster.conf", b"cluster:\n\tname = shop\n\tnode_count = 2\n")],
             WorkingCopy.from_bytes(cib().encode()),
