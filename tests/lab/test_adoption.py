@@ -1,4 +1,4 @@
-"""docs/user/from-pacemaker.md: from Corosync and Pacemaker to our cluster and back, under a client."""
+"""Runs from-pacemaker.md: replacing Corosync and Pacemaker, and rolling back, while a client uses the service."""
 
 from pathlib import Path
 
@@ -143,7 +143,7 @@ def go_back(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=200, watches=WATCHES)
-def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() -> None:
+def test_pacemaker_cluster_migrates_and_rolls_back_without_downtime() -> None:
     members = [
         primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16"),
         primitive("daemon", "ocf:site:Daemon", password="lrm://"),
@@ -193,7 +193,7 @@ def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() 
 
 @pytest.mark.long(seconds=90, watches=WATCHES)
 @pytest.mark.skipif(not Path("/usr/sbin/boothd").exists(), reason="needs Debian's booth-pacemaker")
-def test_booth_runs_on_while_its_site_comes_over() -> None:
+def test_booth_keeps_running_during_migration() -> None:
     booth = primitive("booth-ip", "ocf:heartbeat:IPaddr2", ip=BOOTH_ADDRESS, cidr_netmask="16")
     booth += primitive("booth", "ocf:pacemaker:booth-site")
     served = primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16")
@@ -222,7 +222,7 @@ def test_booth_runs_on_while_its_site_comes_over() -> None:
 
 
 @pytest.mark.long(seconds=70, watches=("host/adoption/co",))
-def test_rings_of_ipv6_come_over() -> None:
+def test_ipv6_links_are_migrated() -> None:
     with machines() as site:
         for number, name in enumerate(site.names, start=1):
             site.do(f"ip address add fd00:20::{number}/64 dev eth0 nodad", name)
@@ -238,7 +238,7 @@ def test_rings_of_ipv6_come_over() -> None:
 
 @pytest.mark.long(seconds=70, watches=("host/adoption/co",))
 @pytest.mark.parametrize("has", ["only addresses", "no nodelist"])
-def test_a_ring_whose_file_tells_little_of_its_nodes_comes_over(has: str) -> None:
+def test_migration_works_with_incomplete_nodelist(has: str) -> None:
     with machines() as site:
         entries = "".join(f"  node {{\n    ring0_addr: {site.lab[name].address}\n  }}\n" for name in site.names)
         totem = "totem {\n  version: 2\n  transport: udpu\n  token: 12000\n}\n"

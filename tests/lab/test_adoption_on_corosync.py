@@ -1,4 +1,4 @@
-"""docs/user/from-pacemaker.md, "Keeping Corosync": both managers on one ring, with fencing that would work."""
+"""Runs "Keeping Corosync" in from-pacemaker.md, where both cluster managers share one ring and fencing is enabled."""
 
 import os
 import shutil
@@ -90,7 +90,7 @@ def theirs_works(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=240, watches=WATCHES)
-def test_pacemaker_alone_is_replaced_and_comes_back_under_a_client() -> None:
+def test_migration_and_rollback_keep_corosync_and_resources_running() -> None:
     served = primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16")
     served += primitive("web", "systemd:nginx")
     with machines() as site:
@@ -123,7 +123,7 @@ def test_pacemaker_alone_is_replaced_and_comes_back_under_a_client() -> None:
 
 
 @pytest.mark.long(seconds=600, watches=WATCHES)
-def test_a_node_of_either_kind_dies_half_way_forth_and_back() -> None:
+def test_node_failures_during_migration_and_rollback_move_no_resources() -> None:
     def dies_and_boots(name: str, *others: str) -> None:
         before = read(site.lab.journal)
         site.power_cut(name)
@@ -173,7 +173,7 @@ systemctl enable sbd
 
 @pytest.mark.long(seconds=200, watches=WATCHES)
 @pytest.mark.skipif(shutil.which("sbd") is None, reason="needs Debian's sbd")
-def test_sbd_has_to_watch_its_disk_alone_and_then_runs_on() -> None:
+def test_migration_requires_disk_only_sbd_and_keeps_it_running() -> None:
     with machines() as site:
         disk = site.lab.shared_disk(8)
         number = os.stat(disk).st_rdev

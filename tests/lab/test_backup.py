@@ -1,4 +1,4 @@
-"""A whole cluster is lost and comes back on fresh machines, by the lines of docs/user/backup.md."""
+"""Runs the backup and restore procedures of backup.md on fresh machines."""
 
 import pytest
 
@@ -46,7 +46,7 @@ def move(site: Site, name: str, address: str) -> None:
 
 
 @pytest.mark.long(seconds=190, watches=WATCHED)
-def test_a_cluster_comes_back_on_fresh_machines_and_starts_nothing_until_it_is_told() -> None:
+def test_restored_cluster_starts_no_resources_until_maintenance_ends() -> None:
     with cluster() as site:
         site.everywhere(OWN_FILES)
         site.do("crm cluster remote enable; crm console enable", "node1")
@@ -82,7 +82,7 @@ def test_a_cluster_comes_back_on_fresh_machines_and_starts_nothing_until_it_is_t
 
 
 @pytest.mark.long(seconds=190, watches=WATCHED)
-def test_a_restore_beside_nodes_that_run_starts_nothing_twice() -> None:
+def test_restore_into_running_cluster_starts_no_resource_twice() -> None:
     with cluster() as site:
         at = give_service(site)
         back_up(site)

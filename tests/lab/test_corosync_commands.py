@@ -1,4 +1,4 @@
-"""docs/user/corosync.md on machines as people have them: Debian's Corosync as it comes, systemd, our package."""
+"""Runs corosync.md on systemd nodes with Debian's Corosync and the Pacekeeper package."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def join(site: Site, name: str, at: str = "node1") -> None:
 
 
 @pytest.mark.long(seconds=120, watches=WATCHED)
-def test_nodes_come_and_go_while_the_service_runs() -> None:
+def test_nodes_are_added_and_removed_without_downtime() -> None:
     with machines(3, packages=("corosync",)) as site:
         site.install()
         site.everywhere("systemctl start corosync")  # with its example, as after its installation
@@ -140,7 +140,7 @@ def test_nodes_come_and_go_while_the_service_runs() -> None:
 
 
 @pytest.mark.long(seconds=110, watches=(*WATCHED, "host/health/"))
-def test_health_names_its_causes_and_a_second_link_lets_a_node_move() -> None:
+def test_health_reports_corosync_faults_and_second_link_allows_address_change() -> None:
     with machines(3, packages=WITH_SSH) as site:
         second = second_network(site)
         site.allow_ssh()
@@ -194,7 +194,7 @@ def test_health_names_its_causes_and_a_second_link_lets_a_node_move() -> None:
 
 
 @pytest.mark.long(seconds=170, watches=(*WATCHED, "packages/", "host/install/"))
-def test_restarts_and_an_upgrade_go_node_by_node() -> None:
+def test_rolling_upgrade_and_rolling_restart() -> None:
     def daemons() -> list[str]:
         return site.everywhere("tr '\\0' ' ' </proc/$(systemctl show heartbeat -p MainPID --value)/cmdline")
 

@@ -1,4 +1,4 @@
-"""GFS2 on DLM on Corosync, as the manual has it, on two machines with Debian's kernel. One story: boots are slow."""
+"""Runs cluster-filesystems.md on two emulated machines. One test covers everything, because booting is slow."""
 
 import time
 
@@ -77,7 +77,7 @@ def lose(site: EmulatedSite, lost: str, survivor: str) -> None:
     assert "fence status" in site.do("dlm_tool dump", survivor)
 
 
-def test_writes_wait_for_the_fencing_of_a_node_that_hangs_and_none_is_lost() -> None:
+def test_writes_block_until_hung_node_is_fenced_and_none_is_lost() -> None:
     with emulated(2, packages=PACKAGES, disks=["data"], disk_mb=512, before=prepare, engine="corosync") as site:
         set_up(site)
         site.everywhere(WRITER)

@@ -1,4 +1,4 @@
-"""Two nodes on a real Corosync: each row of the table in quorum.md, with `two_node` and with a quorum device."""
+"""Checks the Corosync failure table in quorum.md on two real nodes, with `two_node` and with a quorum device."""
 
 import re
 import time
@@ -186,21 +186,21 @@ def happens(pair: Pair, story: str, outcome: str) -> None:
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
 @pytest.mark.parametrize(("story", "outcome"), rows(1))
-def test_with_two_node(story: str, outcome: str) -> None:
+def test_documented_outcome_with_two_node(story: str, outcome: str) -> None:
     with paired(device=False) as pair:
         happens(pair, story, outcome)
 
 
 @pytest.mark.long(seconds=25, watches=WATCHES)
 @pytest.mark.parametrize(("story", "outcome"), rows(2))
-def test_with_a_quorum_device(story: str, outcome: str) -> None:
+def test_documented_outcome_with_quorum_device(story: str, outcome: str) -> None:
     with paired(device=True) as pair:
         happens(pair, story, outcome)
 
 
 @pytest.mark.long(seconds=40, watches=WATCHES)
 @pytest.mark.parametrize("lost", BOTH)
-def test_with_a_quorum_device_the_return_of_a_node_takes_no_quorum_away(lost: str) -> None:
+def test_quorum_device_keeps_quorum_while_node_rejoins(lost: str) -> None:
     (other,) = set(BOTH) - {lost}
     with paired(device=True) as pair:
         pair.lab.power_cut(lost)
@@ -213,7 +213,7 @@ def test_with_a_quorum_device_the_return_of_a_node_takes_no_quorum_away(lost: st
 
 
 @pytest.mark.long(seconds=30, watches=WATCHES)
-def test_without_fencing_the_loser_of_a_cut_has_stopped_before_the_winner_starts() -> None:
+def test_without_fencing_isolated_node_stops_before_peer_starts() -> None:
     with paired(device=True, fencing=False) as pair:
         pair.isolate()
         pair.serves("node2", ("node2",))
@@ -223,7 +223,7 @@ def test_without_fencing_the_loser_of_a_cut_has_stopped_before_the_winner_starts
 
 
 @pytest.mark.long(seconds=40, watches=WATCHES)
-def test_with_two_node_who_comes_up_alone_waits_for_a_person_and_writes_only_by_force() -> None:
+def test_lone_node_with_two_node_needs_confirmation_and_rejects_changes() -> None:
     with paired(device=False) as pair:
         happens(pair, "the path between the nodes fails", "n1 continues")
         pair.lab.cut("node1", "node2")  # its reset has undone a part
@@ -240,7 +240,7 @@ def test_with_two_node_who_comes_up_alone_waits_for_a_person_and_writes_only_by_
 
 
 @pytest.mark.long(seconds=50, watches=WATCHES)
-def test_with_a_quorum_device_who_comes_up_alone_serves_and_writes_only_by_force() -> None:
+def test_lone_node_with_quorum_device_runs_resources_and_rejects_changes() -> None:
     with paired(device=True) as pair:
         for name in BOTH:
             pair.lab.power_cut(name)
@@ -254,7 +254,7 @@ def test_with_a_quorum_device_who_comes_up_alone_serves_and_writes_only_by_force
 
 
 @pytest.mark.long(seconds=40, watches=("crmsh/tools/dlm_stonith.py", "stonith/last_fencing_times.py"))
-def test_the_lock_manager_shares_the_fencing_of_a_failure_and_gets_another_for_a_later_one() -> None:
+def test_dlm_stonith_reuses_fencing_only_for_same_failure() -> None:
     with paired(device=False) as pair:
         lab = pair.lab
 

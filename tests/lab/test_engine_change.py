@@ -1,4 +1,4 @@
-"""docs/user/corosync.md, "Changing the engine"; and the units and the backup of a node on Corosync."""
+"""Runs "Switching the cluster stack" in corosync.md, and tests systemd units and backups with Corosync."""
 
 from pathlib import Path
 
@@ -49,7 +49,7 @@ def to_corosync(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=200, watches=WATCHES)
-def test_the_engine_is_changed_forth_and_back_while_the_services_run() -> None:
+def test_stack_switches_in_both_directions_without_downtime() -> None:
     with cluster() as site:
         serve(site)
         before, ids = read(site.lab.journal), site.do(IDS)
@@ -72,7 +72,7 @@ def test_the_engine_is_changed_forth_and_back_while_the_services_run() -> None:
 
 
 @pytest.mark.long(seconds=240, watches=WATCHES)
-def test_a_change_that_breaks_off_is_taken_back_or_finished() -> None:
+def test_interrupted_switch_can_be_rolled_back_or_finished() -> None:
     def break_off() -> None:
         """node2 does not go: its unit refuses to stop. Who has typed the command does not wait for it."""
         site.do(f"printf '[Unit]\\nRefuseManualStop=yes\\n' >{BROKEN}; systemctl daemon-reload", "node2")
@@ -101,7 +101,7 @@ def test_a_change_that_breaks_off_is_taken_back_or_finished() -> None:
 
 
 @pytest.mark.long(seconds=300, watches=("host/install/", "heartbeat/heartbeat.service", "host/backups/"))
-def test_a_node_on_corosync_follows_its_unit_and_comes_back_from_a_backup() -> None:
+def test_node_follows_corosync_unit_and_is_restored_from_backup() -> None:
     def resets() -> list[str]:
         return [node for node, _, what in done_since(site, before) if what == "power-off"]
 

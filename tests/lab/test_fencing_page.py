@@ -1,4 +1,4 @@
-"""docs/user/fencing.md, typed as it stands: Debian's fence agents switch nodes by IPMI, SNMP and a hypervisor's ssh."""
+"""Runs fencing.md with Debian's fence agents against simulated BMCs, PDUs and a hypervisor."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -53,7 +53,7 @@ def site() -> Iterator[Site]:
 
 
 @pytest.mark.long(seconds=330, watches=WATCHED)
-def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
+def test_non_interactive_fence_setup(site: Site) -> None:
     assert "lanplus" in site.do(block("fencing.md", "## Choosing a fence device"))
     by_boards = here(block("fencing.md", "## Guided setup"))
     by_hypervisor = here(block("fencing.md", "two libvirt guests"))
@@ -77,7 +77,7 @@ def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=220, watches=WATCHED)
-def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> None:
+def test_manual_setup_with_levels_and_manual_confirmation(site: Site) -> None:
     board, strip, password = here(block("fencing.md", "## Manual setup")).commands
     # The page shows one of each kind.
     site.do(board)
@@ -116,7 +116,7 @@ def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> N
 
 
 @pytest.mark.long(seconds=200, watches=(*WATCHED, "ipc/text/fence_agent_errors.py"))
-def test_a_password_that_was_changed_at_the_board_is_found_by_health_and_its_advice_mends_it(site: Site) -> None:
+def test_health_reports_changed_bmc_password_and_its_advice_works(site: Site) -> None:
     board = f"ip={BOARDS['node2']} username=admin password=secret pcmk_host_list=node2"
     site.configure(f"primitive board stonith:fence_ipmilan {board} op monitor interval=5s timeout=40s\n")
     site.wait_running("board")

@@ -1,4 +1,4 @@
-"""Three common kinds of keepalived.conf, taken over as the manual says, and the crashes that they are for."""
+"""Runs from-keepalived.md on three typical configurations, and tests failover afterwards."""
 
 from collections.abc import Iterator
 
@@ -143,7 +143,7 @@ def comes_back(site: Site, name: str) -> None:
     site.wait_online()
 
 
-def test_a_pair_of_balancers_follows_its_weighted_script_and_survives_a_power_cut(site: Site) -> None:
+def test_load_balancer_fails_over_on_weighted_check_and_power_loss(site: Site) -> None:
     change_over(site, BALANCER.format(state="MASTER", priority=101), BALANCER.format(state="BACKUP", priority=100))
     told(site, "node1", "root two words INSTANCE web MASTER 101")
     told(site, "node2", "root two words INSTANCE web BACKUP 100")
@@ -163,7 +163,7 @@ def test_a_pair_of_balancers_follows_its_weighted_script_and_survives_a_power_cu
     site.wait("the address is gone", lambda: ADDRESS not in site.ask("ip address", "node1"))
 
 
-def test_a_database_leaves_the_node_whose_process_dies_and_does_not_go_back(site: Site) -> None:
+def test_database_fails_over_when_process_dies_and_does_not_fail_back(site: Site) -> None:
     change_over(site, DATABASE, DATABASE)
     assert "eth0:db" in site.ask("ip address", "node1")
     site.do("systemctl stop haproxy", "node1")
@@ -183,7 +183,7 @@ def test_a_database_leaves_the_node_whose_process_dies_and_does_not_go_back(site
     served_by(site, "node2")
 
 
-def test_a_router_moves_whole_with_its_hardware_address_and_says_when_a_switch_swallows_that(site: Site) -> None:
+def test_router_fails_over_with_virtual_mac_and_reports_dropped_frames(site: Site) -> None:
     def routing(name: str) -> list[str]:
         return site.ask("ip rule show table 7; ip route show table 7 2>/dev/null", name).split()
 
@@ -216,7 +216,7 @@ def test_a_router_moves_whole_with_its_hardware_address_and_says_when_a_switch_s
     assert is_at_the_router()
 
 
-def test_the_backup_of_one_node_brings_back_both_with_their_notify_scripts(site: Site) -> None:
+def test_backup_restores_notify_scripts_on_both_nodes(site: Site) -> None:
     for name, priority in (("node1", 101), ("node2", 100)):
         site.do(f"cat >/root/{name}", "node1", stdin=BALANCER.format(state="BACKUP", priority=priority))
     site.everywhere("systemctl disable --now keepalived")

@@ -1,4 +1,4 @@
-"""docs/user/from-heartbeat.md: from the classic Heartbeat to our cluster and back, under a client."""
+"""Runs from-heartbeat.md: migrating from classic Heartbeat, and rolling back, while a client uses the service."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def come_over(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=200, watches=WATCHES)
-def test_a_cluster_of_heartbeat_comes_over_and_goes_back_under_a_client(site: Site) -> None:
+def test_heartbeat_cluster_migrates_and_rolls_back_without_downtime(site: Site) -> None:
     with page_is_never_away(site):
         before = site.do(PROCESSES)
         trial = block("from-heartbeat.md", "## Migrating without downtime")
@@ -93,7 +93,7 @@ def test_a_cluster_of_heartbeat_comes_over_and_goes_back_under_a_client(site: Si
 
 
 @pytest.mark.long(seconds=110, watches=WATCHES)
-def test_a_cluster_of_heartbeat_comes_over_at_once(site: Site) -> None:
+def test_heartbeat_cluster_migrates_with_downtime(site: Site) -> None:
     site.everywhere(block("from-heartbeat.md", "## Migrating with downtime"))
     site.everywhere(block("from-heartbeat.md", "Stop Heartbeat on all nodes"))
     site.everywhere(block("from-heartbeat.md", "After Heartbeat has stopped"))

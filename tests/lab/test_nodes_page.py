@@ -1,4 +1,4 @@
-"""The nodes that come and go in docs/user/nodes.md, typed as it stands."""
+"""Runs the procedures of nodes.md, and the standby and startup commands of maintenance.md."""
 
 import pytest
 
@@ -31,7 +31,7 @@ def move(site: Site, to: str) -> None:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-def test_a_new_machine_takes_the_place_of_a_dead_node_and_one_gets_another_address() -> None:
+def test_failed_node_is_replaced_and_address_is_changed() -> None:
     with cluster() as site:
         dead = give_service(site)
         (other,) = set(site.names) - {dead}
@@ -58,7 +58,7 @@ def test_a_new_machine_takes_the_place_of_a_dead_node_and_one_gets_another_addre
 
 
 @pytest.mark.long(seconds=190, watches=WATCHED)
-def test_a_node_comes_and_two_go_for_good() -> None:
+def test_node_is_added_and_two_are_removed() -> None:
     with cluster() as site:
         give_service(site)
         third = site.add()

@@ -1,4 +1,4 @@
-"""`crm cluster timing` on real nodes: a pause is measured and told, and other times are taken without a loss."""
+"""Runs timeouts.md on real nodes: measuring stalls, and changing deadtime without a membership change."""
 
 import json
 import re
@@ -20,7 +20,7 @@ MEASURED = "/var/lib/pacekeeper/times.json"
     seconds=40,
     watches=("heartbeat/daemon/latency_meter.py", "manage/actions/heartbeat_timing.py", "docs/user/timeouts.md"),
 )
-def test_a_pause_is_measured_and_told_and_the_deadtime_that_it_allows_is_set_while_all_goes_on(make_cluster):
+def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_cluster):
     cluster = make_cluster(3, start=False)
     lab = cluster.lab
     slow = ha_cf(cluster.names, initdead=60).replace("keepalive 200ms\nwarntime 500ms\ndeadtime 1\n", "deadtime 30\n")

@@ -1,4 +1,4 @@
-"""docs/user/upgrade.md, typed as it stands: another version, and the ways back to another configuration."""
+"""Runs the upgrade and downgrade of upgrade.md, and the configuration rollback of backup.md."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def versions(site: Site) -> set[str]:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-def test_the_released_package_is_upgraded_under_a_running_service() -> None:
+def test_released_package_is_upgraded_without_downtime() -> None:
     with machines() as site:
         site.install(package=debian_package.of_release())
         site.form()
@@ -47,7 +47,7 @@ def test_the_released_package_is_upgraded_under_a_running_service() -> None:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-def test_node_by_node_without_maintenance_leads_back_to_the_released_package() -> None:
+def test_rolling_downgrade_to_released_package() -> None:
     released = debian_package.of_release()
     (install,) = block("upgrade.md", "Install the new package on all nodes").commands
     with cluster() as site:
@@ -63,7 +63,7 @@ def test_node_by_node_without_maintenance_leads_back_to_the_released_package() -
 
 
 @pytest.mark.long(seconds=110, watches=("docs/user/backup.md",))
-def test_a_cluster_goes_back_to_an_earlier_configuration_and_begins_all_over() -> None:
+def test_configuration_is_rolled_back_erased_and_reloaded() -> None:
     def shown() -> str:
         return site.do("crm configure show")
 

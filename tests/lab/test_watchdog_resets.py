@@ -1,4 +1,4 @@
-"""Fencing by the nodes' own watchdogs as the manual has it, on emulated machines, whose watchdogs really reset them."""
+"""Runs the watchdog fencing procedure of sbd.md on emulated machines, which their watchdogs really reset."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def prepare(site: Site) -> None:
     site.everywhere(f"echo '{block('sbd.md', 'Add this line to ha.cf').text.strip()}' >>/etc/ha.d/ha.cf")
 
 
-def test_a_node_that_is_cut_off_is_reset_before_its_service_starts_elsewhere() -> None:
+def test_isolated_node_is_reset_before_failover() -> None:
     with emulated(3, before=prepare) as site:
         site.wait_online("node2")
         site.do(block("sbd.md", "Then enable watchdog fencing"), "node2")

@@ -1,8 +1,4 @@
-"""The wizards that need a kernel of their own, as their pages have them, on emulated machines.
-
-A boot takes minutes, so they share one story: the node that has all services hangs and is reset through the disk, then
-the other one is rebooted.
-"""
+"""Runs the SBD, NFS and DRBD wizards on emulated machines. They share one test, because booting takes minutes."""
 
 import shlex
 
@@ -110,7 +106,7 @@ def lose_sbd(site: EmulatedSite) -> None:
     site.wait("node2 is reset", lambda: "softdog: Initiating system reboot" in site["node2"].console(), "node1")
 
 
-def test_nfs_clients_keep_their_locks_and_drbd_its_data_when_sbd_resets_a_node_and_when_one_is_rebooted() -> None:
+def test_nfs_locks_and_drbd_data_survive_sbd_fencing_and_reboot() -> None:
     with emulated(2, packages=PACKAGES, disks=["sbd", "nfs"], own_disks=["drbd"], client=True) as site:
         site.wait_online("node1")
         fence_through_a_disk(site)

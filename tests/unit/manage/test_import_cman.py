@@ -1,4 +1,4 @@
-"""cluster.conf: what it becomes, what the policy engine then does, and what is refused."""
+"""Tests the import of cman's cluster.conf: the resulting configuration, its scheduling, and rejected input."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def fails(resource, node):
     return f"-i {resource}_monitor_30000@{node}=7"
 
 
-def test_the_example_of_the_manual_shows_no_password_and_is_taken_once(tmp_path):
+def test_manual_example_masks_passwords_and_imports_only_once(tmp_path):
     (tmp_path / "cib.xml").write_text(cib(("n1", "n2")))
     (file := tmp_path / "cluster.conf").write_text(block("from-cman.md", "## Example").text)
     ran = run(tmp_path / "cib.xml", f"configure import {file}")
@@ -116,7 +116,7 @@ def test_the_example_of_the_manual_shows_no_password_and_is_taken_once(tmp_path)
     assert again.cib == ran.cib
 
 
-def test_children_start_by_their_type_which_depends_on_the_parent():
+def test_child_start_order_depends_on_type_and_parent():
     exports = '<nfsexport name="e"><nfsclient ref="all"/></nfsexport>'
     inner = '<fs name="in" device="logs" mountpoint="/a/b"/>'
     tree = (
@@ -143,14 +143,14 @@ def test_children_start_by_their_type_which_depends_on_the_parent():
         ('ordered="1" restricted="1" nofailback="1"', "Stop script-a ( n2 )", "Start script-a ( n2 )", ""),
     ],
 )
-def test_an_ordered_domain(playing, flags, without_both, n2_is_back, n3_is_back):
+def test_ordered_domain_controls_failover_and_failback(playing, flags, without_both, n2_is_back, n3_is_back):
     text = conf(domain(flags, n2=20, n3=5) + service(more='domain="d"'))
     events = ("", "node standby n3", "node standby n2", "node online n2", "node online n3")
     done = [" ".join(each) for each in playing(text, *events)]
     assert done == ["Start script-a ( n3 )", "Move script-a ( n3 -> n2 )", without_both, n2_is_back, n3_is_back]
 
 
-def test_priorities_mean_nothing_in_an_unordered_domain(playing):
+def test_unordered_domain_ignores_priorities(playing):
     text = conf(domain("", n2=2, n3=1) + service(more='domain="D"'))
     assert playing(text, "-d n3", "-u n3") == [["Start script-a ( n2 )"], []]
 
@@ -164,12 +164,12 @@ def test_priorities_mean_nothing_in_an_unordered_domain(playing):
         ('recovery="disable"', "Stop script-a ( n1 )", None),
     ],
 )
-def test_recovery(playing, policy, first, second):
+def test_recovery_policy_is_converted(playing, policy, first, second):
     failures = [fails("script-a", "n1")] * (2 if second else 1)
     assert playing(conf(service(more=policy)), "", *failures)[1:] == [[each] for each in (first, second) if each]
 
 
-def test_an_independent_subtree_restarts_alone_and_with_what_is_before_it(playing):
+def test_independent_subtree_restarts_alone_or_with_its_dependencies(playing):
     tree = script("a") + script("b", '__independent_subtree="1"', script("c")) + script("d")
     _, alone, before = playing(conf(service(tree)), "", fails("script-b", "n1"), fails("script-a", "n1"))
     assert alone == ["Recover script-b ( n1 )", "Restart script-c ( n1 )"]
@@ -178,7 +178,7 @@ def test_an_independent_subtree_restarts_alone_and_with_what_is_before_it(playin
     assert orders == ["Mandatory: script-a script-b", "Optional: script-c script-d"]
 
 
-def test_a_non_critical_subtree_is_given_up_and_an_independent_one_takes_its_service_along(playing):
+def test_non_critical_subtree_stops_but_independent_subtree_moves_service(playing):
     limits = '__max_restarts="1" __restart_expire_time="1h30m"'
     tree = script("a") + script("b", '__independent_subtree="2"') + script("c", f'__independent_subtree="1" {limits}')
     events = (fails("script-b", "n1"), fails("script-c", "n1"), fails("script-c", "n1"))
@@ -200,13 +200,13 @@ def test_exclusive_dependent_and_disabled_services(playing):
     assert started["script-a"] != started["script-b"]
 
 
-def test_a_guest_migrates(playing):
+def test_virtual_machine_migrates_live(playing):
     text = conf(domain("", n2=1) + '<vm name="g" domain="D" path="/vms:/other"/>', DEVICES, fence=BY_STRIP)
     assert playing(text, "node standby n2", "node online n2")[1][-1:] == ["Migrate g ( n3 -> n2 )"]
     assert 'config="/vms/g.xml"' in Imported(text).line("g")
 
 
-def test_storage_on_several_nodes_comes_first(playing):
+def test_shared_storage_starts_first(playing):
     shared = '<resources><clusterfs name="g" device="/dev/g" mountpoint="/g" fstype="gfs2"/></resources>'
     one = service(f'<clusterfs ref="g"/><drbd name="r" resource="r0">{script("a")}</drbd>', name="one")
     made = Imported(conf(shared + one + service('<clusterfs ref="g"/>' + script("b"), name="two")))
@@ -226,7 +226,7 @@ def test_actions_set_intervals_and_only_enforced_timeouts_get_shorter():
     assert "op stop timeout=5s" in made.line("script-b")
 
 
-def test_what_has_no_counterpart_is_named_with_its_line_and_keeps_its_service_stopped():
+def test_unsupported_element_is_reported_and_service_stays_stopped():
     tree = f'\n<tomcat-6 name="t" shutdown_wait="3">{script("a")}</tomcat-6>'
     made = Imported(conf(service(tree, 'nfslock="1"') + '\n<pvevm vmid="100"/>', '<logging debug="on"/>'))
     for text in (
@@ -248,7 +248,7 @@ DEVICES = (
 )  # fmt: skip
 
 
-def test_methods_are_levels():
+def test_fence_methods_become_levels():
     both = "".join(f'<device name="{n}" port="p-NODE" action="{action}"/>' for action in ("off", "on") for n in "ab")
     fence = (
         f'<fence><method>{both}</method><method><device name="disk" nodename="NODE"/><device name="san" port="7"/>'
@@ -267,7 +267,7 @@ def test_methods_are_levels():
     assert "stonith_admin --confirm" in made.said
 
 
-def test_two_outlets_of_one_strip_are_both_switched():
+def test_both_outlets_of_one_pdu_are_switched():
     fence = '<fence><method><device name="a" port="1"/><device name="a" port="2"/></method></fence>'
     made = Imported(conf(more=DEVICES, fence=fence, nodes=NODES[:1]))
     (level,) = fencing_topology(made.copy.document)
@@ -280,14 +280,14 @@ def test_a_guest_is_fenced_by_its_uuid_where_it_has_one():
     assert made.devices() == {"fence-host": {"pcmk_host_map": "n1:4-n1;n2:4-n2"}}
 
 
-def test_a_cluster_keeps_the_devices_that_it_has():
+def test_existing_fence_devices_are_kept():
     text = conf(service(), DEVICES, fence='<fence><method><device name="a"/></method></fence>')
     made = Imported(text, cib(resources='<primitive id="own" class="stonith" type="fence_sbd"/>'))
     assert list(made.devices()) == ["own"]
     assert "the fence devices in the file are not imported" in made.said
 
 
-def test_the_vote_and_the_resets_of_a_quorum_disk_are_left_to_a_person():
+def test_quorum_disk_vote_and_eviction_become_manual_steps():
     disk = '<quorumd device="/dev/q"><heuristic program="ping -c 1 192.0.2.1 -w1"/></quorumd>'
     said = Imported(conf(service(), disk, NODES[:2])).said
     for text in ("heartbeat arbiter --enable", "crm sbd device add /dev/q", "'ping 192.0.2.1'"):
@@ -295,13 +295,13 @@ def test_the_vote_and_the_resets_of_a_quorum_disk_are_left_to_a_person():
     assert "arbiter" not in Imported(conf(service(), disk)).said
 
 
-def test_the_steps_for_sbd_are_those_of_the_manual():
+def test_sbd_steps_match_manual():
     said = Imported(conf(service(), '<quorumd device="/dev/disk/by-id/scsi-1-part1"/>')).said
     steps = [block("sbd.md", after).text.strip() for after in ("Initialise the", "To start SBD", "create the fence")]
     assert re.search(".*".join(re.escape(f"'{step}'") for step in steps), said)
 
 
-def test_sbd_becomes_the_last_level_in_the_place_of_a_quorum_disk():
+def test_sbd_replaces_quorum_disk_as_last_level():
     text = conf(service(), DEVICES + '<quorumd label="q"/>', fence=BY_STRIP)
     made = Imported(text, cib(resources='<primitive id="own" class="stonith" type="fence_sbd"/>'))
     levels = [each.devices for each in fencing_topology(made.copy.document) if each.target == "n2"]
@@ -327,12 +327,12 @@ def test_services_run_only_where_the_heuristics_score_enough(scores, least):
     ("disk", "own", "failures"),
     [("", "", 4), ('interval="3" tko="21"', 'interval="5"', 12), ('tko="2"', "", 1), ('tko="30"', 'tko="1"', 1)],
 )
-def test_a_heuristic_without_tko_may_fail_as_long_as_the_disk_may_be_silent(disk, own, failures):
+def test_heuristic_without_tko_uses_disk_timeout(disk, own, failures):
     made = Imported(conf(service(), f'<quorumd {disk}><heuristic program="a" {own}/></quorumd>'))
     assert f'fall="{failures}"' in made.line("heuristic")
 
 
-def test_autostart_is_taken_over_also_where_a_service_stays_stopped_for_another_reason():
+def test_autostart_is_not_reported_as_unsupported_for_stopped_service():
     assert "autostart" not in Imported(conf(service(DISK, 'autostart="1"'))).said
 
 
@@ -345,12 +345,12 @@ def test_heuristics_that_reboot_no_node_stop_nothing():
     ("inside", "fence", "is_stopped"),
     [(DISK, "", True), ('<lvm name="v" vg_name="vg"/>', "", True), (DISK, BY_STRIP, False), (script("a"), "", False)],
 )
-def test_without_fencing_nothing_with_data_is_started(inside, fence, is_stopped):
+def test_services_with_storage_stay_stopped_without_fencing(inside, fence, is_stopped):
     made = Imported(conf(service(inside), DEVICES, fence=fence))
     assert ("Stopped" in made.line("s"), "fencing is disabled" in made.said) == (is_stopped, not fence)
 
 
-def test_this_node_is_asked_whether_the_old_cluster_still_serves():
+def test_import_checks_that_old_cluster_is_stopped():
     nodes = ("localhost", "n2")
     text = conf(service('<ip address="192.0.2.1/24"/>'), nodes=nodes)
     proposal = propose([Source("f", text.encode())], WorkingCopy.from_bytes(cib(nodes).encode()))
@@ -361,7 +361,7 @@ def test_this_node_is_asked_whether_the_old_cluster_still_serves():
     ]
 
 
-def test_an_address_watches_its_link_unless_it_did_not():
+def test_monitor_link_is_preserved():
     made = Imported(conf(service('<ip address="192.0.2.1"/><ip address="192.0.2.2" monitor_link="off"/>')))
     assert ["monitor_link" in made.line(f"ip-192.0.2.{number}") for number in (1, 2)] == [True, False]
 
@@ -379,7 +379,7 @@ def test_a_mount_that_rgmanager_left_in_place_does_not_move(inside, members):
     assert Imported(conf(service(inside + script("a")))).members("s") == [*members, "script-a"]
 
 
-def test_drbd_keeps_to_the_domain_and_the_state_of_its_service_and_its_script_does_not_run():
+def test_drbd_follows_service_domain_and_state_and_omits_init_script():
     rm = domain('restricted="1"', n2=1, n3=1) + service('<drbd name="r" resource="r0"/>', 'domain="D" autostart="0"')
     made = Imported(conf(rm + service(script("drbd") + script("a"), name="t"), DEVICES, fence=BY_STRIP))
     assert made.line("drbd-r-clone-domain").endswith("-inf: #uname ne n2 and #uname ne n3")
@@ -387,7 +387,7 @@ def test_drbd_keeps_to_the_domain_and_the_state_of_its_service_and_its_script_do
     assert made.members("t") == ["script-a"]
 
 
-def test_a_crash_dump_is_waited_for_as_long_as_before_and_another_name_for_a_node_is_told():
+def test_kdump_timeout_is_preserved_and_node_name_change_is_reported():
     devices = '<fencedevices><fencedevice name="k" agent="fence_kdump" timeout="120"/></fencedevices>'
     made = Imported(conf(more=devices, fence='<fence><method><device name="k" nodename="NODE-b"/></method></fence>'))
     assert made.devices()["fence-k"].items() >= {"timeout": "120", "pcmk_off_timeout": "135s"}.items()
@@ -402,12 +402,12 @@ def with_device(agent, given):
 @pytest.mark.parametrize(
     ("given", "timeout"), [('power_wait="4"', None), ('power_wait="60"', "165s"), ('power_timeout="90"', "185s")]
 )
-def test_a_slow_device_has_the_time_to_switch_off_and_on(given, timeout):
+def test_slow_device_gets_longer_timeouts(given, timeout):
     parameters = with_device("fence_apc", given).devices()["fence-a"]
     assert {parameters.get(f"pcmk_{action}_timeout") for action in ("reboot", "off", "on")} == {timeout}
 
 
-def test_what_drbd_overtakes_is_told():
+def test_changed_drbd_start_order_is_reported():
     drbd = f'<drbd name="r" resource="r0">{DISK}</drbd>'
     assert "DRBD now starts before the <script> on line 4" in Imported(conf(service(script("a", inside=drbd)))).said
     assert "starts before" not in Imported(conf(service(drbd))).said
@@ -423,13 +423,13 @@ def test_what_drbd_overtakes_is_told():
         ("disk/by-id/wwn-1", "", False),
     ],
 )
-def test_a_volume_that_nothing_activates_is_told(device, beside, is_told):
+def test_volume_without_activation_is_reported(device, beside, is_told):
     made = Imported(conf(service(DISK.replace("/dev/d", f"/dev/{device}") + beside)))
     assert ("if clvmd used to activate" in made.said) == is_told
 
 
 @pytest.mark.parametrize(("agent", "name"), [("fence_lpar", "partition"), ("fence_drac5", "module_name")])
-def test_former_names_of_the_plug(agent, name):
+def test_legacy_plug_parameters_are_converted(agent, name):
     assert with_device(agent, f'{name}="p"').devices() == {"fence-a": {"pcmk_host_map": "n1:p"}}
 
 
@@ -441,7 +441,7 @@ def test_a_parameter_is_renamed_for_an_agent_that_knows_only_the_new_name(monkey
     assert with_device("fence_ilo", 'hostname="h"').devices() == {"fence-a": {name: "h", "pcmk_host_list": "n1"}}
 
 
-def test_a_switch_that_was_off_is_not_given_and_the_check_of_certificates_is_told():
+def test_disabled_flag_is_omitted_and_certificate_check_is_reported():
     made = with_device("fence_x", 'secure="0" missing_as_off="off" ssl_insecure="no" ssl="on" lanplus="0"')
     assert made.devices()["fence-a"] == {"ssl": "on", "lanplus": "0", "pcmk_host_list": "n1"}
     assert "certificate" in made.said
@@ -449,7 +449,7 @@ def test_a_switch_that_was_off_is_not_given_and_the_check_of_certificates_is_tol
 
 
 @pytest.mark.parametrize("nodes", [NODES[:1], NODES])
-def test_a_mount_comes_after_the_script_that_brings_its_disk(nodes):
+def test_mount_starts_after_script_that_provides_its_disk(nodes):
     rm = "".join(
         domain('restricted="1"', **{node: 1}).replace('"D"', f'"{node}"')
         + service(script("a", inside=GFS), f'domain="{node}"', f"s-{node}")
@@ -458,24 +458,24 @@ def test_a_mount_comes_after_the_script_that_brings_its_disk(nodes):
     assert Imported(conf(rm)).members("s-n1") == ["script-a", "clusterfs-g"]
 
 
-def test_a_shared_mount_that_has_to_overtake_a_script_waits_for_a_person():
+def test_reordered_shared_mount_is_imported_as_stopped():
     made = Imported(conf(service(script("a", inside=GFS)) + service(GFS, name="t"), DEVICES, fence=BY_STRIP))
     assert all("Stopped" in made.line(name) for name in ("s", "t", "clusterfs-g-clone"))
     assert "starts before the <script> on line 4" in made.said
 
 
-def test_a_shared_mount_comes_after_the_one_that_has_its_directory():
+def test_nested_shared_mount_starts_after_parent_mount():
     both = GFS + '<netfs name="n" host="h" export="/e" mountpoint="/g/n"/>'
     lines = Imported(conf(service(both) + service(both, name="t"))).lines
     assert sum(line.endswith("Mandatory: clusterfs-g-clone netfs-n-clone") for line in lines) == 1
 
 
 @pytest.mark.parametrize("fence", ["", BY_STRIP])
-def test_the_lock_manager_is_held_back_with_its_services(fence):
+def test_dlm_stays_stopped_with_its_services(fence):
     assert ("Stopped" in Imported(conf(service(GFS), DEVICES, fence=fence)).line("dlm-clone")) is (not fence)
 
 
-def test_hardrecovery_leaves_no_failed_stop_to_a_person():
+def test_hardrecovery_does_not_block_on_failed_stop():
     made = Imported(conf(service(script("a", inside=script("b")), 'hardrecovery="1"')))
     assert "on-fail=block" not in " ".join(made.lines)
 
@@ -488,7 +488,7 @@ def test_the_password_of_a_share_is_not_in_the_preview(tmp_path):
     assert ("hush" in ran.out + ran.err, "credentials=FILE" in ran.out, "hush" in ran.cib) == (False, True, True)
 
 
-def test_nodes_that_have_not_come_over_get_names_like_those_that_have():
+def test_missing_nodes_are_named_like_existing_nodes():
     rm = domain('restricted="1"', **{"A.example.org": 1, "b.example.org": 1}) + service(more='domain="D"')
     made = Imported(conf(rm, nodes=("A.example.org", "b.example.org")), cib(("a",)))
     assert made.line("s-domain").endswith("#uname ne a and #uname ne b")
@@ -524,19 +524,19 @@ def test_nodes_that_have_not_come_over_get_names_like_those_that_have():
     ],
     ids=lambda value: value[:30],
 )
-def test_refusals(text, cause):
+def test_invalid_input_is_rejected(text, cause):
     with pytest.raises(NotImported) as refused:
         Imported(text)
     assert cause in str(refused.value)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_as_other_editors_save_it(encoding):
+def test_alternative_file_encodings_are_accepted(encoding):
     text = conf(service())
     assert Imported(text.replace("\n", "\r\n").encode(encoding)).lines == Imported(text).lines
 
 
-def test_any_value_is_refused_or_stays_one_value():
+def test_unusual_value_is_rejected_or_stays_one_value():
     chance = random.Random(1)
     odd = ["meta", "rule", "n1", "1", "inf:", 'a"b', "a'b c", "a\\", "$id=x", "@x", "a\nb", "ä", "#", "-", "[", "a=b"]
     text = block("from-cman.md", "## Example").text
@@ -557,7 +557,7 @@ def test_any_value_is_refused_or_stays_one_value():
     assert taken > 40
 
 
-def test_the_file_of_that_name_that_ocfs2_has_is_told_apart() -> None:
+def test_ocfs2_cluster_conf_is_recognised_and_rejected() -> None:
     with pytest.raises(NotImported, match="this is an OCFS2"):
         propose(
             [Source("cluster.conf", b"cluster:\n\tname = shop\n\tnode_count = 2\n")],
