@@ -22,8 +22,9 @@ ROOT = Path(__file__).parents[2]
 DEBIANS = Path("/usr/lib/ocf/resource.d/heartbeat")
 OURS = """
 import importlib, os, sys
-from ocf import agent, devices
-devices.MACHINE = os.readlink("/proc/self/ns/pid")
+from ocf import agent
+from ocf.lib import block_devices
+block_devices.INITIAL_PID_NAMESPACE = os.readlink("/proc/self/ns/pid")
 sys.exit(agent.main(importlib.import_module(sys.argv.pop(1)).AGENT, sys.argv))
 """
 """An agent of ours, told that this is a machine and no container: nobody else has its disks."""

@@ -32,7 +32,7 @@ def page(
         assert example in text, example
         text = text.replace(example, value)
     steps = re.findall(
-        r"^Before, on (each|one) node, .*:\n((?s:.+?)\n)(?=\n(?:Before, on |Example: ))", text, re.MULTILINE
+        r"^Run first on (each|one) node, .*:\n((?s:.+?)\n)(?=\n(?:Run first on |Example: ))", text, re.MULTILINE
     )
     packages = shlex.split(steps.pop(0)[1].removeprefix("apt-get install")) if wizard.packages else []
     return Page(packages, steps, text.rpartition("\nExample: ")[2])
