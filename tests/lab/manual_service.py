@@ -64,5 +64,5 @@ def survives_a_power_cut_and_a_reboot(site: Site, *names: str, device_is_slow: b
 def install_by_apt(site: Site, line: str, package: Path, *names: str) -> None:
     """Type a page's `apt install` beside this package; apt has no other source, and asks nothing."""
     brought = Path(site.bring(package))
-    typed = Block("", 0, line).replacing({"pacekeeper_VERSION_amd64.deb": brought.name}).text
+    typed = Block("", 0, line).replacing({"pacekeeper_*.deb": brought.name}).text
     site.everywhere(f"echo '{_APT}' >/etc/apt/apt.conf.d/99lab\ncd {brought.parent}\n{typed}", names)
