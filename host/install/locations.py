@@ -13,7 +13,7 @@ PROGRAMS = Path("/usr/sbin")
 """The directory in which clients, agents and users expect Pacemaker's commands."""
 DAEMONS_PLACES = (Path("/usr/lib/pacemaker"), Path("/usr/libexec/pacemaker"))
 """The directories in which crmsh and pcs expect Pacemaker's daemons, depending on the distribution and release."""
-PAGES = Path("/usr/share/man/man8")
+PAGES = Path("/usr/share/man")
 GRAMMARS = Path("/usr/share/pacemaker")
 """The directory from which crmsh and pcs read the schemas."""
 SHARED = Path("share")
@@ -31,7 +31,7 @@ def programs() -> dict[Path, Path]:
     found = {place / name: directory / name for name in COMMANDS for place in places[name]}
     shared = _version_independent(Path(sys.prefix)) / SHARED
     found[GRAMMARS / RESULT] = _grammars() / RESULT
-    found |= {PAGES / page.name: page for page in sorted((shared / "man/man8").glob("*.8.gz"))}
+    found |= {PAGES / page.parent.name / page.name: page for page in sorted(shared.glob("man/man?/*.gz"))}
     return found | {COMPLETION: shared / "bash-completion/completions/crm"}
 
 

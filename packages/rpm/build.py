@@ -62,7 +62,8 @@ def _shared_with_others() -> list[Path]:
     names = [*COMMANDS, pcs_wrapper.PROGRAM.name]
     programs = [place / name for place in (PROGRAMS, Path("/usr/bin")) for name in names]
     units = [_UNITS / name for name in (*NAMES, "heartbeat.service")]
-    return sorted({*programs, *units, *(PAGES / name for name in COMMANDS), *DAEMONS_PLACES, GRAMMARS, COMPLETION})
+    pages = [PAGES / "man5/ha.cf", *(PAGES / "man8" / name for name in COMMANDS)]
+    return sorted({*programs, *units, *pages, *DAEMONS_PLACES, GRAMMARS, COMPLETION})
 
 
 def _files(contents: Contents, changeable: list[Path]) -> Iterator[str]:
