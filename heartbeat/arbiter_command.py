@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from heartbeat.config.links import UDP_PORT_DEFAULT
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
@@ -19,7 +20,7 @@ def run(directories: NodeDirectories, node: str, port: int | None, bind: str | N
     """Replace this process with the arbiter daemon. Return an exit code only on failure."""
     refused = _make_directories(directories)
     if refused == OK:
-        command, environment = module_command("heartbeat.tiebreak.arbiter_daemon")
+        command, environment = module_command(entry_points.ARBITER)
         command += ["--node", node, "--port", str(port or UDP_PORT_DEFAULT), *(["--bind", bind] if bind else [])]
         os.chdir("/")
         os.execve(command[0], command, {**os.environ, **environment, **directories.environment()})

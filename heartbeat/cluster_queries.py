@@ -7,6 +7,7 @@ from typing import TypeVar
 import msgspec
 
 from heartbeat.file_changes import FilesTaken
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
@@ -39,7 +40,7 @@ def _query(directories: NodeDirectories, subject: str, kind: type[Answer]) -> An
         BlockingConnection(directories.crmd_socket).close()
     except DaemonUnreachable:  # the socket file may be left over from the last run
         return None
-    command, environment = module_command("crmsh.tools.cluster_queries")
+    command, environment = module_command(entry_points.CLUSTER_QUERIES)
     environment = {**os.environ, **environment, **directories.environment()}
     try:
         done = subprocess.run(

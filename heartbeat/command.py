@@ -25,6 +25,7 @@ from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from heartbeat.preflight_checks import check_all
 from heartbeat.realtime import starved_ms
+from ipc import entry_points
 from ipc.access.permission_denied import NotPermitted
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
@@ -347,7 +348,7 @@ def _read_denied(path: Path) -> bool:
 
 
 def _daemon(options: argparse.Namespace, directories: NodeDirectories) -> tuple[list[str], dict[str, str]]:
-    command, environment = module_command("heartbeat")
+    command, environment = module_command(entry_points.HEARTBEAT)
     command = [*command, "--node", _node(options)]
     if options.bind:
         command += ["--bind", options.bind]

@@ -20,6 +20,7 @@ from heartbeat.config.links import Link, describe
 from heartbeat.corosync import service_control
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, check_links, plan_links
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.text.config_problems import Problem, Severity, has_errors, render
@@ -205,7 +206,7 @@ def _check_in_subprocess(directories: NodeDirectories, named: ForImport) -> tupl
             return True, ()
     except PermissionError as error:
         return False, (f"{error.filename}: error: permission denied; run this command as root or the daemons' user",)
-    command, environment = module_command("crmd.start_check")
+    command, environment = module_command(entry_points.CIB_PREFLIGHT_CHECK)
     try:
         done = subprocess.run(
             [*command, str(path), *named.nodes],

@@ -30,6 +30,7 @@ from console.privileged.logins import SessionManager
 from console.privileged.request_handler import RequestHandler
 from console.privileged.web_settings import InheritedDescriptors, WebSettings
 from crmd.remote_access.credential_files import UnusableFile
+from ipc import entry_points
 from ipc.access.peer_credentials import peer_credentials
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
@@ -44,7 +45,6 @@ CERTIFICATE_S = 60.0
 """The interval between checks for a changed or expiring certificate."""
 PAUSE_S = 1.0
 """The delay before the web process is restarted."""
-_SERVICE = "console.service"
 
 
 class PrivilegedProcess:
@@ -143,7 +143,7 @@ class PrivilegedProcess:
 
     async def _start(self, handed: InheritedDescriptors) -> asyncio.subprocess.Process:
         """Start the web process with only these descriptors. It drops privileges before reading any network input."""
-        command, environment = module_command(_SERVICE)
+        command, environment = module_command(entry_points.CONSOLE_WEB_SERVER)
         return await asyncio.create_subprocess_exec(
             *command, *(msgspec.json.encode(each).decode() for each in (handed, self._serving)),
             pass_fds=msgspec.structs.astuple(handed),

@@ -20,6 +20,7 @@ from crmd.alerts.environment import variables
 from crmd.alerts.event_detection import AlertWatch
 from crmd.alerts.events import AlertEvent
 from crmd.events import CibPatched, CibReplaced, Effect, Event
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
@@ -44,7 +45,7 @@ class AlertDispatcher:
         self._watch = AlertWatch(node)
         self._note = note
         self._counted = RateLimitedLog(note)
-        self._command = list(command) or child_command("crmd.alerts.worker")
+        self._command = list(command) or child_command(entry_points.ALERT_WORKER)
         self._environment = base_environment(os.environ, directories, directories.run / "commands")
         self._alerts: tuple[AlertTarget, ...] | None = None
         """The configured alerts, or None until the configuration has been read."""

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from crmd.helper_process import HelperProcess
+from ipc import entry_points
 from ipc.log.record import Note
 from ipc.module_command import child_command
 
@@ -33,7 +34,7 @@ class ToolsProcess(HelperProcess):
         """Create the supervisor. Tests can pass `command` to replace the server process."""
         super().__init__()
         self._note = note
-        self._command = list(command) or (child_command("crmsh.warm") if launchers_installed() else [])
+        self._command = list(command) or (child_command(entry_points.CLI_SERVER) if launchers_installed() else [])
 
     async def keep(self) -> None:
         """Run the tool server and restart it when it exits, until cancelled."""

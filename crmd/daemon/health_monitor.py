@@ -18,6 +18,7 @@ from crmd.alerts.health_changes import HealthChanges
 from crmd.daemon.background_job import run_job
 from crmd.health_report import EXPIRE_HEALTH, HealthReport, HealthRun
 from crmd.messages import ClusterState, Output
+from ipc import entry_points
 from ipc.log.record import Note
 from ipc.module_command import child_command
 from ipc.transport.safe_decoding import from_json
@@ -34,7 +35,7 @@ POLL_S = 2.0
 
 async def _run_check(with_problems: bool) -> tuple[bytes, str]:
     options = ["--problems"] if with_problems else []
-    return await run_job([*child_command("crmsh.tools.health_check"), *options], b"", TIMEOUT_S)
+    return await run_job([*child_command(entry_points.HEALTH_CHECK), *options], b"", TIMEOUT_S)
 
 
 class HealthMonitor:

@@ -8,13 +8,13 @@ import signal
 from contextlib import suppress
 
 from crmd.remote_messages import INSPECTION_BYTES_MAX, INSPECTION_S, Inspected
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.module_command import child_command
 
 PROGRAMS = {
-    "surroundings": "crmsh.tools.surroundings",
-    "replication": "crmsh.tools.replication",
-    "relay": "crmsh.tools.remote_inspection",
+    "surroundings": entry_points.NODE_INSPECTION,
+    "replication": entry_points.REPLICATION_INSPECTION,
+    "relay": entry_points.REMOTE_INSPECTION,
 }
 """The module for each topic. A request cannot name any other program."""
 RUNNING_MAX = 16

@@ -28,6 +28,7 @@ from crmd.incidents.last_drill import (
     save_drill_result,
 )
 from crmd.messages import ClientReply, ClusterState, Output, ReadIncidents
+from ipc import entry_points
 from ipc.log.record import Note
 from ipc.module_command import child_command
 
@@ -60,7 +61,7 @@ class NightlyDrill:
         """
         self._directory, self._now, self._ask, self._send_alerts, self._note = directory, now, ask, tell, note
         self._clock, self._began = clock, clock()
-        self._command = list(command) or child_command("crmsh.tools.nightly_drill")
+        self._command = list(command) or child_command(entry_points.NIGHTLY_DRILL)
         self._last: Drilled | None = None
         self._tried: datetime | None = None
         """The scheduled time of the last drill that this node started. A failed drill is not retried."""

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 
 from cib.patches.patch import Patch
 from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
+from ipc import entry_points
 from ipc.log.record import Note
 from ipc.log.rotation import sighup_blocked
 from ipc.module_command import child_command
@@ -57,7 +58,7 @@ class SchedulerProcess:
 
         `document` returns the CIB as XML, and tests can pass `command` to replace the process.
         """
-        self._command = list(command) if command is not None else child_command("pengine")
+        self._command = list(command) if command is not None else child_command(entry_points.SCHEDULER)
         self._work_limit_s = work_limit_s
         self._document = document
         self._post = post

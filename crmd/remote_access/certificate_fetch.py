@@ -11,6 +11,7 @@ from cib.configuration import nodes
 from cib.document import Document
 from crmd.helper_process import HelperProcess
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER
+from ipc import entry_points
 from ipc.log.record import Note
 from ipc.module_command import child_command
 
@@ -30,7 +31,7 @@ class AuthorityFetch:
         """Create the task. Tests can pass `command` to replace the process that fetches the certificate."""
         self._own = config / DIRECTORY / MEMBER
         self._note = note
-        self._command = list(command) if command is not None else child_command("crmsh.tools.fetch_authority")
+        self._command = list(command) if command is not None else child_command(entry_points.CERTIFICATE_FETCH)
         self._version: object = None
         self._needed = asyncio.Event()
 

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 
 from crmd.helper_process import HelperProcess
+from ipc import entry_points
 from ipc.log.record import Note
 from ipc.module_command import child_command
 
@@ -23,7 +24,7 @@ class RemotePort:
         """Create the supervisor. Tests can pass a replacement `command`, to which the port and `node` are appended."""
         self._node = node
         self._note = note
-        self._command = list(command) if command is not None else child_command("crmd.remote_access.gate")
+        self._command = list(command) if command is not None else child_command(entry_points.REMOTE_ACCESS_PROXY)
         self._wanted: tuple[str | None, str | None] = (None, None)
         self._changed = asyncio.Event()
         self._process = HelperProcess()

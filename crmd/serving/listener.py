@@ -20,7 +20,7 @@ from crmd.serving.quotas import CONNECTIONS_MAX, SILENT_S, ConnectionSlot, Quota
 from crmd.serving.remote_node_channels import MachineChannel
 from crmd.serving.subscription import Subscription
 from crmd.wire import encode, number_of
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
@@ -287,7 +287,7 @@ async def subject_of(user: str) -> str:
 # Identifying local clients
 
 
-CARRIERS = ("crmsh.warm", "pacekeeper")
+CARRIERS = (entry_points.CLI_SERVER, "pacekeeper")
 """Programs that run tools on behalf of a launcher. They set their process name to the tool's name."""
 
 

@@ -19,7 +19,7 @@ from crmd.messages import ClientReply, Failed
 from crmd.serving.dry_runs import DryRun
 from crmd.serving.query_worker import DRY_RUN, Query, QueryResult
 from crmd.wire import MalformedClientMessage, decode_reply
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.log.rotation import sighup_blocked
 from ipc.module_command import child_command
 from ipc.size_limits import MIB
@@ -56,7 +56,7 @@ class QueryProcesses:
         """Set the limits. Tests can pass `command` to replace the worker process."""
         self._processor_s_max = processor_s_max
         self._memory_max = memory_max
-        self._command = list(command) if command is not None else child_command("crmd.serving.query_worker")
+        self._command = list(command) if command is not None else child_command(entry_points.QUERY_WORKER)
 
     async def answer(self, query: Request, user: str, document: bytes) -> bytes:
         """Run `cib.operations.read` in a subprocess. Raise `CibError`, or `QueryLimitExceeded` if it exceeds a

@@ -16,6 +16,7 @@ from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import with_confirmation_flags
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from heartbeat.cluster_queries import FORCE_VARIABLE
+from ipc import entry_points
 from ipc.lazy_import import on_demand
 from ipc.text.integers import is_number
 from manage.actions.editing import set_property
@@ -77,7 +78,7 @@ def _heartbeat(session: ShellSession, *arguments: str) -> None:
     """Run the `heartbeat` command, preferring the one installed next to this program over the one in PATH."""
     beside = Path(sys.argv[0]).absolute().with_name("heartbeat")
     program = str(beside) if beside.is_file() else shutil.which("heartbeat")
-    command = [program, *arguments] if program else [sys.executable, "-m", "heartbeat.command", *arguments]
+    command = [program, *arguments] if program else [sys.executable, "-m", entry_points.HEARTBEAT_COMMAND, *arguments]
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:

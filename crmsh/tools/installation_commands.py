@@ -12,7 +12,7 @@ from host.install import system_setup
 from host.install.locations import package_home
 from host.install.system_files import CONSOLE, REMOTE
 from host.joining import invitation_control, node_service, remoted_control
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 
 INSTALL = Tool(
@@ -87,7 +87,9 @@ def _uninstall(_call: ToolCall) -> int:
 
 def _stop_all() -> None:
     """Stop the node and its auxiliary services, which could not shut down cleanly without their units."""
-    node_service.run_program([*node_service.own_command("heartbeat.command"), "stop"], seconds=node_service.STOP_S_MAX)
+    node_service.run_program(
+        [*node_service.own_command(entry_points.HEARTBEAT_COMMAND), "stop"], seconds=node_service.STOP_S_MAX
+    )
     names = (CONSOLE, REMOTE, "heartbeat-arbiter.service")
     beside = [name for name in names if Path("/etc/systemd/system", name).is_file()]
     if beside and SYSTEMD.is_dir():

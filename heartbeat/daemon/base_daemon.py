@@ -63,6 +63,7 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Level, Note
 from ipc.log.rotation import reopen_output
@@ -81,8 +82,6 @@ CRASH_PLAN_REFRESH_MS = 500
 INTERNAL_ERROR = 70
 """The exit code for an internal error (EX_SOFTWARE in sysexits.h)."""
 
-FAREWELL = "crmsh.tools.farewell"
-"""The program that stops a removed node and prevents it from rejoining."""
 
 STALLS_MAX = 16
 PAUSE_WARNING_INTERVAL_MS = 600_000
@@ -320,7 +319,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             self.note(
                 Note("notice", "node.removed", "this node was removed from the cluster and is stopping permanently")
             )
-            self._children.run_detached(FAREWELL)
+            self._children.run_detached(entry_points.NODE_DECOMMISSION)
         return answer
 
     def _node_now(self, links: Iterable[tuple[LinkNow, bool]]) -> NodeNow:

@@ -25,6 +25,7 @@ from heartbeat.network.link_sender import link_target
 from heartbeat.network.links import UdpLink
 from heartbeat.packets import LastWord
 from heartbeat.supervision.child_processes import LAST_WORDS_LOCK
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.log.rotation import OUTPUT_VARIABLE, sighup_blocked
@@ -138,7 +139,7 @@ class CrashAnnouncerProcess:
             self._not_before = Milliseconds(0)
             return
         # Run it by file name, so that a search of the process list for `-m heartbeat` finds only the daemon.
-        command, environment = module_command("heartbeat")
+        command, environment = module_command(entry_points.HEARTBEAT)
         output = self._log.children_output()
         mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:

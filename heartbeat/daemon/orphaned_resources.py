@@ -9,6 +9,7 @@ import msgspec
 from heartbeat.lock_file import is_locked
 from heartbeat.packets import Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.module_command import module_command
@@ -58,7 +59,7 @@ class OrphanedResources:
 
     def _start_executor(self) -> None:
         self._note(Note("warning", "executor.replaced", "lrmd is not running. Starting it to stop all resources"))
-        command, environment = module_command("lrmd")
+        command, environment = module_command(entry_points.EXECUTOR)
         try:
             self._replacement = subprocess.Popen(
                 [*command, STOP_ALL_OPTION],

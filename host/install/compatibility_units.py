@@ -18,6 +18,7 @@ from pathlib import Path
 from host.install.command_links import below
 from host.install.locations import interpreter
 from host.install.unit_stop_hooks import COROSYNC, ON_COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
+from ipc import entry_points
 from ipc.files.permissions import make_directory
 
 UNITS = Path("/etc/systemd/system")
@@ -118,7 +119,7 @@ def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
         noted.write_text(" ".join(enabled), encoding="utf-8")
     unwanted = [name for name in _FILES if name.startswith(COROSYNC)] if keeps_corosync else [ON_COROSYNC]
     values = {
-        "following": f"{interpreter()} -I -m crmsh.tools.unit_end",
+        "following": f"{interpreter()} -I -m {entry_points.UNIT_STOP_HOOK}",
         "names": PACEMAKER if keeps_corosync else " ".join(NAMES),
     }
     for name, text in _FILES.items():

@@ -7,11 +7,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+from ipc import entry_points
+
 
 def write(directory: Path) -> None:
     """Write all manual pages to a man directory, compressed with gzip."""
     # Use a subprocess, because the generator imports the whole shell.
-    subprocess.run([sys.executable, "-I", "-m", "crmsh.shell.manual", str(directory)], check=True)
+    subprocess.run([sys.executable, "-I", "-m", entry_points.MAN_PAGE_WRITER, str(directory)], check=True)
     for page in sorted(directory.glob("man?/*.[0-9]")):
         page.with_name(f"{page.name}.gz").write_bytes(gzip.compress(page.read_bytes(), mtime=0))
         page.unlink()

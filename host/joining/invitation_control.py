@@ -13,7 +13,7 @@ from host.joining.connection import PORT_DEFAULT
 from host.joining.invitation import Kind
 from host.joining.listener import listener_pids
 from host.joining.node_service import own_command
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.common.failure import Failure
 
@@ -24,7 +24,7 @@ VALID_MIN_MAX = 24 * 60
 def invite(address: str, minutes: int, name: str = "", kind: Kind = "member") -> str:
     """Create an invitation that is valid for `minutes`, and return the command for the new node. Raises Failure."""
     gate = subprocess.Popen(
-        [*own_command("crmsh.tools.join_gate"), str(minutes * 60), *([name, kind] if name else [])],
+        [*own_command(entry_points.JOIN_LISTENER), str(minutes * 60), *([name, kind] if name else [])],
         cwd="/",
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,

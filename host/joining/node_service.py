@@ -9,7 +9,7 @@ from pathlib import Path
 from heartbeat.systemd_unit import SYSTEMD
 from host.install import compatibility_units
 from host.install.system_setup import claim_unit
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.module_command import module_command
 from manage.common.failure import Failure
 
@@ -51,7 +51,7 @@ def enable(wanted: bool = True) -> bool:
 
 
 def _heartbeat(action: str) -> list[str]:
-    return [*own_command("heartbeat.command"), action]
+    return [*own_command(entry_points.HEARTBEAT_COMMAND), action]
 
 
 def has_unit(unit: str = UNIT) -> bool:

@@ -17,7 +17,7 @@ from heartbeat.command import KEPT_VARIABLES
 from host.install.system_files import REMOTE
 from host.joining.messages import File
 from host.joining.node_service import STOP_S_MAX, has_unit, run_program
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
@@ -77,7 +77,7 @@ def _no_start(log: str) -> Failure:
 
 def _start_without_systemd(directories: NodeDirectories) -> subprocess.Popen[bytes]:
     """Start the daemon directly, with a filtered environment so that services do not depend on the caller's shell."""
-    command, environment = module_command("remoted")
+    command, environment = module_command(entry_points.REMOTE_DAEMON)
     kept = {
         name: value for name, value in os.environ.items() if name in KEPT_VARIABLES or name.startswith("PACEKEEPER_")
     }

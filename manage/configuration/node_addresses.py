@@ -11,6 +11,7 @@ from contextlib import suppress
 import msgspec
 
 from crmd.client import Client, ClientError, names_server
+from ipc import entry_points
 from manage.actions.node_commands import PARALLEL_NODES_MAX, ClusterTransportUnavailable, through_cluster
 from ocf.lib.configured_addresses import canonical, link_addresses
 from ocf.lib.machine_addresses import permanent_addresses
@@ -50,7 +51,7 @@ def _query(node: str) -> dict[str, str]:
     """Return a member's permanent addresses, or none if it runs an older version or rejects this user's commands."""
     output = io.BytesIO()
     try:
-        through_cluster(node, [sys.executable, "-I", "-m", "ocf.lib.machine_addresses"], _QUERY_S, b"", output)
+        through_cluster(node, [sys.executable, "-I", "-m", entry_points.NODE_ADDRESSES], _QUERY_S, b"", output)
         return _describe(node, msgspec.json.decode(output.getvalue(), type=dict[str, str]))
     except (ClusterTransportUnavailable, msgspec.DecodeError):
         return {}

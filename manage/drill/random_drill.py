@@ -12,13 +12,13 @@ from contextlib import suppress
 import msgspec
 from msgspec import Struct
 
-from ipc import exit_codes
+from ipc import entry_points, exit_codes
 from ipc.module_command import module_command
 from manage.common.failure import Failure
 from manage.drill.evidence import Evidence
 from manage.drill.random_messages import KINDS, Answer, Finding, Model, Played, Request, Unplayable
 
-PROGRAM = "lab.drill"
+PROGRAM = entry_points.RANDOM_DRILL
 SEEDS = 1_000_000
 """The exclusive upper bound for the randomly chosen first seed."""
 

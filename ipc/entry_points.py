@@ -1,0 +1,39 @@
+"""The modules that Pacekeeper starts by name, with `python -m`.
+
+Starting a process is a dependency that the import contracts cannot see, so every such module is listed here. Unit files
+and running nodes of released versions use these names too, and a released name must therefore keep working. Installed
+commands are listed in `host.commands`, and agents in `ocf`.
+"""
+
+# Daemons. The supervisor starts its children by their `ipc.supervision.ProcessName`.
+HEARTBEAT = "heartbeat"
+EXECUTOR = "lrmd"
+SCHEDULER = "pengine"
+REMOTE_DAEMON = "remoted"
+ARBITER = "heartbeat.tiebreak.arbiter_daemon"
+CONSOLE_WEB_SERVER = "console.service"
+
+# Helpers of heartbeat
+CIB_PREFLIGHT_CHECK = "crmd.start_check"
+CLUSTER_QUERIES = "crmsh.tools.cluster_queries"
+NODE_DECOMMISSION = "crmsh.tools.farewell"
+
+# Helpers of the controller
+ALERT_WORKER = "crmd.alerts.worker"
+QUERY_WORKER = "crmd.serving.query_worker"
+REMOTE_ACCESS_PROXY = "crmd.remote_access.gate"
+CLI_SERVER = "crmsh.warm"
+CERTIFICATE_FETCH = "crmsh.tools.fetch_authority"
+HEALTH_CHECK = "crmsh.tools.health_check"
+NIGHTLY_DRILL = "crmsh.tools.nightly_drill"
+NODE_INSPECTION = "crmsh.tools.surroundings"
+REPLICATION_INSPECTION = "crmsh.tools.replication"
+REMOTE_INSPECTION = "crmsh.tools.remote_inspection"
+
+# Helpers of commands and systemd units
+HEARTBEAT_COMMAND = "heartbeat.command"
+JOIN_LISTENER = "crmsh.tools.join_gate"
+MAN_PAGE_WRITER = "crmsh.shell.manual"
+NODE_ADDRESSES = "ocf.lib.machine_addresses"
+RANDOM_DRILL = "lab.drill"
+UNIT_STOP_HOOK = "crmsh.tools.unit_end"

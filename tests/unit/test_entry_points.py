@@ -1,0 +1,61 @@
+"""Every process that is started by name is in the table, exists, and keeps its released name."""
+
+import re
+import subprocess
+from pathlib import Path
+from typing import get_args
+
+import pytest
+
+from ipc import entry_points
+from ipc.supervision import ProcessName
+from tests.lab.released import RELEASES
+from tests.run import CODE, ROOT
+
+TABLE = {name: module for name, module in vars(entry_points).items() if name.isupper()}
+PRODUCT = [package for package in CODE if package not in ("lab", "tests")]
+LITERAL_START = r'((module|child|own)_command\("|"-m", "|-I -m )([a-z_.]+)'
+"""Matches a module name that is spelled out where its process is started."""
+FOREIGN_PROCESSES = {
+    "crmd": {
+        "CERTIFICATE_FETCH", "CLI_SERVER", "HEALTH_CHECK", "NIGHTLY_DRILL", "NODE_INSPECTION", "REMOTE_INSPECTION",
+        "REPLICATION_INSPECTION", "SCHEDULER",
+    },
+    "crmsh": {"HEARTBEAT_COMMAND"},
+    "heartbeat": {"CIB_PREFLIGHT_CHECK", "CLUSTER_QUERIES", "EXECUTOR", "NODE_DECOMMISSION"},
+    "host": {"HEARTBEAT_COMMAND", "JOIN_LISTENER", "MAN_PAGE_WRITER", "REMOTE_DAEMON", "UNIT_STOP_HOOK"},
+    "manage": {"NODE_ADDRESSES", "RANDOM_DRILL"},
+}  # fmt: skip
+"""The processes of other packages that each package may start."""
+
+
+def is_runnable(module):
+    path = ROOT / Path(*module.split("."))
+    if path.is_dir():
+        return (path / "__main__.py").exists()
+    return 'if __name__ == "__main__":' in path.with_suffix(".py").read_text()
+
+
+def test_every_entry_point_can_be_run():
+    assert [module for module in (*TABLE.values(), *get_args(ProcessName)) if not is_runnable(module)] == []
+
+
+@pytest.mark.parametrize("package", PRODUCT)
+def test_a_package_starts_only_its_declared_processes(package):
+    source = "".join(path.read_text() for path in (ROOT / package).rglob("*.py"))
+    used = set(re.findall(r"entry_points\.([A-Z_]+)", source))
+
+    assert re.findall(LITERAL_START, source) == []
+    assert {name for name in used if TABLE[name].split(".")[0] != package} == FOREIGN_PROCESSES.get(package, set())
+
+
+@pytest.mark.parametrize("commit", RELEASES)
+def test_modules_that_a_release_starts_by_name_still_exist(commit):
+    command = ["git", "grep", "-hE", LITERAL_START, commit, "--", *PRODUCT]
+    found = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    if found.returncode > 1:
+        pytest.skip("the released version is not in the history")
+    modules = {match[-1] for match in re.findall(LITERAL_START, found.stdout)}
+
+    assert modules
+    assert [module for module in modules if not is_runnable(module)] == []
