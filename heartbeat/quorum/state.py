@@ -19,6 +19,7 @@ TIMER_PREFIX = "quorum."
 ALONE_TIMER = "quorum.alone"
 ASK_TIMER = "quorum.ask"
 ASK_MS_MAX = 1000
+"""The longest interval between requests to the arbiter, whose timeout does not depend on the nodes' settings."""
 
 
 class QuorumState:
@@ -31,7 +32,7 @@ class QuorumState:
         self._name = name
         self._ties = ties
         self._core = QuorumCore(name, nodes, timing.initdead_ms, waits_for_all=ties.wait_for_all, contested=contested)
-        self._ask_every_ms = max(timing.keepalive_ms, min(ASK_MS_MAX, (timing.deadtime_ms - timing.warntime_ms) // 3))
+        self._ask_every_ms = min(ASK_MS_MAX, max(timing.keepalive_ms, (timing.deadtime_ms - timing.warntime_ms) // 3))
         self._vote = ArbitersVote(bool(ties.arbiter), max(3 * self._ask_every_ms, timing.deadtime_ms))
         self._ping_node = PingNode(ties.pings, timing.deadtime_ms)
         self._detector = Detector(timing.deadtime_ms, timing.warntime_ms)
