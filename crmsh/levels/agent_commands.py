@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from itertools import product
 
 from crmsh.levels.framework import CommandError, ShellSession
 from lrmd.messages import AgentName, Operation
@@ -17,8 +18,6 @@ from manage.status.queries import active_nodes
 
 _CHECK_MS = 20_000
 _NOT_RUNNING = 7
-_TRIALS = (("--force-check", _NOT_RUNNING), ("--force-start", 0), ("--force-check", 0), ("--force-stop", 0))
-"""The steps of a resource test, each with its expected exit code."""
 TRIAL_S = 600
 
 
@@ -89,20 +88,33 @@ def _is_unmanaged(data: bytes, name: str) -> bool:
 
 
 def try_resources(session: ShellSession, arguments: list[str]) -> None:
-    """Start, monitor and stop resources on the given nodes, bypassing the cluster. The resources must be stopped."""
+    """Start, monitor and stop inactive resources on one node at a time, bypassing the cluster."""
     known = session.copy.names("primitive", "group", "clone", "master", "bundle")
     names = [word for word in arguments if word in known]
     nodes = [word for word in arguments if word not in known] or [os.uname().nodename]
     for name in names:
         if where := active_nodes(session.copy.base, name):
             raise CommandError(f"'{name}' runs on {', '.join(where)}: stop it first")
+
+    def run_step(action: str, name: str, node: str, expected: int = 0) -> bool:
+        (ran,) = run_on([node], ["crm_resource", f"--force-{action}", "-r", name], TRIAL_S)
+        passed = ran.reached and ran.code == expected
+        error = f"exit code {ran.code}, not {expected}: {ran.err.strip() or ran.out.strip()}"
+        session.out(f"{node}: {name} {action}: {'right' if passed else error}")
+        return passed
+
+    for name, node in product(names, nodes):
+        if not run_step("check", name, node, _NOT_RUNNING):
+            raise CommandError(f"cannot confirm that '{name}' is stopped on {node}, so nothing was started")
     failed = False
-    for name in names:
-        for step, expected in _TRIALS:
-            for ran in run_on(nodes, ["crm_resource", step, "-r", name], TRIAL_S):
-                good = ran.reached and ran.code == expected
-                wrong = f"exit code {ran.code}, not {expected}: {ran.err.strip() or ran.out.strip()}"
-                session.out(f"{ran.node}: {name} {step.removeprefix('--force-')}: {'right' if good else wrong}")
-                failed = failed or not good
+    for name, node in product(names, nodes):
+        try:
+            failed |= not (run_step("start", name, node) and run_step("check", name, node))
+        finally:
+            stopped = run_step("stop", name, node)
+        if not stopped:
+            raise CommandError(
+                f"'{name}' failed to stop on {node}: stop it there manually before it is started elsewhere"
+            )
     if failed:
         raise CommandError("the resource test failed: see the results above")
