@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from importlib import import_module
 from itertools import count
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Literal, TypeVar
@@ -406,3 +407,12 @@ def _receive(connection: FramedSocket, timeout_s: float | None) -> ClientReply:
 def names_server() -> bool:
     """Return whether CIB_server or CIB_port selects a remote cluster."""
     return bool(os.environ.get("CIB_server") or os.environ.get("CIB_port"))  # noqa: SIM112
+
+
+if not TYPE_CHECKING:
+
+    def __getattr__(name: str) -> type:
+        """Provide `AsyncClient` on first use, because importing asyncio would slow down every command."""
+        if name != "AsyncClient":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return import_module("crmd.async_client").AsyncClient

@@ -18,7 +18,7 @@ OLDEST = "729425f"
 OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")
 FOR_AGENTS = ("ocf.agent", "ocf.page_check", "ocf.processes", "ocf.promotion", "ocf.state_file")
 """What docs/user/agents.md offers to those who write one."""
-ALSO = (*FOR_AGENTS, "lab.namespaces.lab.Lab")
+ALSO = (*FOR_AGENTS, "lab.namespaces.lab.Lab", "crmd.client.AsyncClient")
 
 
 def released(commit, path):
