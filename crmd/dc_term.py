@@ -51,7 +51,7 @@ from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
 from crmd.dc.two_node_fencing_delay import fencing_delay_ms
 from crmd.dc.withheld_actions import WITHHELD_TIMER
-from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
+from crmd.events import ControllerSettings, ToPolicyEngine
 from crmd.local_member import LocalMember
 from crmd.local_replica import DcWrite, OthersChanged, dc_role
 from crmd.member.local_fencer import FencingOrigin, FencingOver
@@ -195,7 +195,6 @@ class DcTerm:
         """End the term and return the state to carry over to the next one."""
         dc = self.coordinator
         self._refuse_fencings(dc)
-        self._outbox.put(StopWorker())
         return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.known_to_next_term())
 
     def _refuse_fencings(self, dc: Coordinator) -> None:

@@ -192,10 +192,6 @@ class ToPolicyEngine(msgspec.Struct, frozen=True, tag=True):
     busy: tuple[Busy, ...] = ()
 
 
-class StopWorker(msgspec.Struct, frozen=True, tag=True):
-    """This node is no longer DC, so the I/O shell may stop the scheduler process."""
-
-
 class ToClient(msgspec.Struct, frozen=True, tag=True):
     """Send a reply to a client."""
 
@@ -264,7 +260,6 @@ Effect = (
     | CibPatched
     | CibReplaced
     | ToPolicyEngine
-    | StopWorker
     | ToClient
     | StateChanged
     | KeepInput

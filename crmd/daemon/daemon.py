@@ -69,7 +69,6 @@ from crmd.events import (
     OpenLink,
     OverLink,
     StateChanged,
-    StopWorker,
     ToClient,
     ToExecutor,
     ToHeartbeat,
@@ -362,8 +361,6 @@ class ControllerDaemon:
                 self._worker.schedule(effect)
             case FencingRecorded():
                 pass  # Alerts and incidents observe this effect in `_handle`.
-            case StopWorker():
-                pass  # Keep the scheduler running, so that a failover is fast if this node becomes DC again.
             case ToClient(client, reply):
                 if client == IMPORT_CLIENT:
                     self._import.on_reply(reply)

@@ -40,7 +40,6 @@ from crmd.events import (
     Scheduled,
     ScheduleFailed,
     StateChanged,
-    StopWorker,
     ToClient,
     ToExecutor,
     ToHeartbeat,
@@ -277,7 +276,7 @@ class ControllerProcess(SimulatedProcess):
             case FencingRecorded(record):
                 if record.executed_by == WATCHDOG and record.state.succeeded:
                     self.machine.cluster.trusts_reset(record.target, record.life)
-            case StopWorker() | KeepInput() | DoErrand():
+            case KeepInput() | DoErrand():
                 pass
 
     def _document_changed(self, version: tuple[int, int, int], *, replaced: bool) -> None:
