@@ -15,6 +15,7 @@ from crmsh.help.program_usage import PROGRAMS, program_help
 from crmsh.help.texts import SAME_PAGE, line_page
 from crmsh.levels.help import SHELL_HELP, command_description, command_example, level_path, levels_below
 from crmsh.levels.root import LEVEL as ROOT
+from docs import make_options
 from heartbeat.config.reference import FILE_FORMAT, IGNORED_SECTION
 from manage.language.keywords import USAGES
 
@@ -26,7 +27,12 @@ _CODE = re.compile(r"(?<!\w)'([^']+)'(?!\w)|(?<![\w-])(--[a-z][a-z-]*)")
 
 def pages() -> dict[str, str]:
     """Return the Markdown of each generated page by file name."""
-    blocks = {"crm-reference.md": _crm_reference(), "tools.md": _tools(), "ha-cf.md": _ha_cf()}
+    blocks = {
+        "crm-reference.md": _crm_reference(),
+        "tools.md": _tools(),
+        "ha-cf.md": _ha_cf(),
+        "options.md": [make_options.page().rstrip()],
+    }
     return {name: "\n\n".join([*parts, _NOTICE]) + "\n" for name, parts in blocks.items()}
 
 
