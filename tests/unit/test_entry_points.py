@@ -27,6 +27,10 @@ FOREIGN_PROCESSES = {
     "manage": {"NODE_ADDRESSES", "RANDOM_DRILL"},
 }  # fmt: skip
 """The processes of other packages that each package may start."""
+NEVER_STARTED_ACROSS_VERSIONS = {
+    "crmd.remote_gate",  # The first release had no package, and is stopped before pip replaces it.
+    "crmsh.tools.members_settings",  # Only the `heartbeat check` command of the same installation starts it.
+}
 
 
 def is_runnable(module):
@@ -58,4 +62,4 @@ def test_modules_that_a_release_starts_by_name_still_exist(commit):
     modules = {match[-1] for match in re.findall(LITERAL_START, found.stdout)}
 
     assert modules
-    assert [module for module in modules if not is_runnable(module)] == []
+    assert [module for module in modules - NEVER_STARTED_ACROSS_VERSIONS if not is_runnable(module)] == []
