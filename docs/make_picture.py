@@ -1,9 +1,8 @@
-"""The picture of the demo in README.md: a terminal with what `./run demo` printed.
+"""Renders the output of `./run demo` as the terminal image in README.md.
 
 usage: ./run demo >demo.txt; .venv/bin/python docs/make_picture.py demo.txt docs/demo.svg
 
-Everything in the picture is from that output. Of the second and third snapshot the head, which repeats the first
-one's, is left out.
+The image omits the repeated cluster summary of the second and third status snapshots.
 """
 
 import io
@@ -22,7 +21,7 @@ REPEATED_UNTIL = "Node List:"
 
 
 def shown(lines: list[str]) -> list[str]:
-    """The lines of the picture; `…` stands for what is left out."""
+    """Return the lines to show, with `…` in place of omitted lines."""
     kept = ["$ ./run demo"]
     moments = 0
     leaving_out = False
@@ -40,7 +39,7 @@ def shown(lines: list[str]) -> list[str]:
 
 
 def styled(line: str) -> Text:
-    """A line as it looks in the terminal: what crm_mon colours, headings and the prompt."""
+    """Colour a line as a prompt, a heading, a result or crm_mon output."""
     if line.startswith("$ "):
         return Text(line, "bold")
     if MOMENT.match(line):
@@ -51,16 +50,16 @@ def styled(line: str) -> Text:
 
 
 def picture(lines: list[str]) -> str:
-    """The SVG, with the fonts of whoever looks at it: nothing is fetched from elsewhere."""
+    """Return an SVG that uses only the viewer's local fonts."""
     console = Console(record=True, width=WIDTH, file=io.StringIO(), force_terminal=True, legacy_windows=False)
     for line in shown(lines):
         console.print(styled(line), soft_wrap=False)
-    svg = console.export_svg(title="a failover and the return", unique_id="demo")
+    svg = console.export_svg(title="Failover and failback", unique_id="demo")
     return re.sub(r"@font-face \{.*?\}\s*", "", svg, flags=re.DOTALL).replace("Fira Code", "DejaVu Sans Mono")
 
 
 def main() -> int:
-    """Read the output, write the picture."""
+    """Convert the saved demo output to an SVG file."""
     source, target = sys.argv[1:]
     Path(target).write_text(picture(Path(source).read_text().splitlines()))
     return 0
