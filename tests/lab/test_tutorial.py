@@ -1,0 +1,128 @@
+"""Pastes the tutorial into terminals on fresh systemd nodes with default settings, and compares the output.
+
+Only the join token is replaced in the commands. The environment differs from a reader's in these ways:
+
+- The BMCs are OpenIPMI's simulator. It ignores cipher suite queries, so a wrapper gives ipmitool a fixed suite.
+- The lab's kernel may lack NFS, so a mock `mount.nfs` mounts a shared directory under the export's name.
+- Debian's packages are already installed, so apt only installs Pacekeeper.
+- A lab node boots faster than fencing finishes, so the test holds node1's boot until the failover is complete.
+"""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.lab import debian_package, power_devices
+from tests.lab.debian_site import Site, join_line, machines
+from tests.manual import Block, block, blocks
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+
+NODES, RACK = ("node1", "node2"), "node3"
+BMCS = {"node1": "172.16.20.101", "node2": "172.16.20.102"}
+PACKAGES = ("apache2", "curl", "nfs-common", "fence-agents", "ipmitool", "openipmi")
+MOUNT_NFS = """\
+#!/bin/sh -e
+test "$1" = 172.16.20.33:/srv/www
+# On a kernel that lists NFS, the Filesystem agent would reject a mount of another type.
+grep -v nfs /proc/filesystems >/run/filesystems.$$
+mount --bind /run/filesystems.$$ /proc/filesystems
+mkdir -p /lab/empty /lab/export
+mount -t overlay -o "lowerdir=/lab/empty,upperdir=/lab/export,workdir=$(mktemp -d -p /lab),index=off" "$1" "$2"
+"""
+IPMITOOL = '#!/bin/sh\nexec ipmitool.real -C 3 "$@"\n'
+POWER_DEVICES = '#!/bin/sh\nexec python3 -IS /lab/power_devices.py "$@"\n'
+SLOW_BOOT = {
+    "multi-user.target.d/slow-boot.conf": "[Unit]\nWants=slow-boot.service\n",
+    "slow-boot.service": "[Unit]\nBefore=heartbeat.service\n[Service]\nType=oneshot\n"
+    "ExecStart=sh -c 'while test -e /lab/hold-boot; do sleep 0.2; done'\n",
+}
+OFFLINE_APT = """\
+APT::Install-Recommends "0";
+Dir::Etc { SourceList "/dev/null"; SourceParts "/nonexistent"; };
+DPkg::Options { "--force-unsafe-io"; };
+"""
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    """The tutorial's prerequisites. A third machine runs the BMCs."""
+    with machines(3, packages=PACKAGES, units=SLOW_BOOT) as site:
+        site.bring(Path(power_devices.__file__))
+        site.do("install /dev/stdin /usr/local/bin/power_devices", RACK, stdin=POWER_DEVICES)
+        site.do("cat >controller", RACK, stdin=power_devices.CONTROLLER)
+        for node, address in BMCS.items():
+            site.do(f"ip address add {address}/16 dev eth0", RACK)
+            site.do(f"cat >{node}", RACK, stdin=power_devices.BOARD.format(node=node, address=address))
+            site.do(f"systemd-run ipmi_sim -n -c /root/{node} -f /root/controller -s /run", RACK)
+            site.do("cd /usr/bin; mv ipmitool ipmitool.real; install /dev/stdin ipmitool", node, stdin=IPMITOOL)
+            site.do("install /dev/stdin /sbin/mount.nfs", node, stdin=MOUNT_NFS)
+            site.do("cat >/etc/apt/apt.conf.d/99lab", node, stdin=OFFLINE_APT)
+        if not debian_package.PYTHON.exists():
+            site.everywhere(f"dpkg --install {site.bring(debian_package.interpreter())}", NODES)
+        site.everywhere(f"dpkg --remove crmsh; cp {site.bring(debian_package.current())} /root", NODES)
+        yield site
+
+
+def expected_output(commands: Block) -> str:
+    """Return the output that the tutorial shows for a block, or a wildcard if it shows none."""
+    following = next(each for each in blocks(commands.page) if each.line > commands.line)
+    return following.text if following.language == "text" else "..."
+
+
+def matches(output: str, expected: str) -> bool:
+    """Compare the whole output, ignoring colours and spacing. `...` matches any text."""
+    pattern = ".*".join(re.escape(" ".join(part.split())) for part in expected.split("..."))
+    return re.fullmatch(pattern, " ".join(re.sub(r"\x1b\[[\d;]*m", "", output).split())) is not None
+
+
+def run_in_terminal(site: Site, commands: Block, node: str, answers: tuple[str, ...] = ()) -> str:
+    return site.typed(f"set -e; cd /root; export no_proxy='*'\n{commands.text}", node, answers)
+
+
+def paste(site: Site, commands: Block, node: str = "node2") -> str:
+    output = run_in_terminal(site, commands, node)
+    assert matches(output, expected_output(commands)), output
+    return output
+
+
+def paste_until_output_matches(site: Site, commands: Block) -> None:
+    expected = expected_output(commands)
+    site.wait(f"the output is:\n{expected}", lambda: matches(run_in_terminal(site, commands, "node2"), expected))
+
+
+@pytest.mark.long(seconds=120, watches=("docs/user/tutorial.md", "packages/", "host/joining/"))
+def test_the_web_service_fails_over_and_back_with_the_output_shown(site: Site) -> None:
+    for node in NODES:
+        run_in_terminal(site, block("tutorial.md", "On both nodes, install Pacekeeper"), node, ("y",))
+        paste(site, block("tutorial.md", "disable its systemd unit"), node)
+    token = join_line(paste(site, block("tutorial.md", "On node1, create a cluster"), "node1")).split()[-1]
+    paste(
+        site,
+        block("tutorial.md", "On node2, run").replacing(
+            {"n4ysjrxg-2w6hkq7d-qtt6p6ur-mlxnnpeu-bq3wixq2-vf5dhxvc": token}
+        ),
+    )
+    paste(site, block("tutorial.md", "Create a fence device"))
+    paste(site, block("tutorial.md", "This test does not reset"))
+    paste(site, block("tutorial.md", "Create them in one change"))
+    paste(site, block("tutorial.md", "Check that all three resources"))
+    paste(site, block("tutorial.md", "Write a test page"))
+    assert site.lab.fencings == []
+
+    hold_boot = site.lab.directory / "hold-boot"
+    hold_boot.touch()
+    paste(site, block("tutorial.md", "Simulate a crash"))
+    paste_until_output_matches(site, block("tutorial.md", "until the resources have started"))
+    paste(site, block("tutorial.md", "The same page is available"))
+    paste_until_output_matches(site, block("tutorial.md", "The cluster has recorded"))
+
+    hold_boot.unlink()
+    paste_until_output_matches(site, block("tutorial.md", "Wait until both nodes are online"))
+    paste(site, block("tutorial.md", "Move it back"))
+    paste(site, block("tutorial.md", "Finally, confirm"))
+    assert [node for node in NODES if site[node].has_address("172.16.20.100")] == ["node1"]
+    assert [node for node in NODES if "/var/www/html" in site.do("cat /proc/mounts", node)] == ["node1"]
+    assert {node for _, _, node in site.lab.fencings} == {"node1"}
