@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,7 +11,8 @@ import pytest
 
 from lab.machine import Machine, wait_for
 from lab.namespaces.systemd_node import unavailable
-from tests.run import ROOT
+from tests.lab import debian_package
+from tests.lab.installed_documentation import assert_documentation_is_installed
 
 OTHERS = ("corosync", "crmsh", "pacemaker", "pacemaker-cli-utils")
 INFO = Path("/var/lib/dpkg/info")
@@ -25,7 +25,7 @@ primitive counted ocf:pacemaker:ping params host_list=127.0.0.1 op monitor inter
 
 
 def lacking() -> str:
-    """What this machine does not have."""
+    """Return the reason to skip these tests, or an empty string."""
     if shutil.which("dpkg-deb") is None:
         return "packages are for Debian"
     missing = [name for name in OTHERS if not (INFO / f"{name}.list").exists()]
@@ -36,7 +36,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(900), pytest.mark.skipif(bool
 
 
 def packed(directory: Path) -> Path:
-    """Make a package of a directory, quickly."""
+    """Build an uncompressed package from a directory."""
     target = directory.with_suffix(".deb")
     subprocess.run(["dpkg-deb", "--root-owner-group", "-Znone", "--build", directory, target], check=True)
     return target
@@ -44,9 +44,8 @@ def packed(directory: Path) -> Path:
 
 @pytest.fixture
 def packages(tmp_path: Path) -> dict[str, str]:
-    """Paths on the node: our package, `newer` a later version of it, and Debian's crmsh as it is here."""
-    build = [sys.executable, "-I", str(ROOT / "packages"), str(tmp_path)]
-    ours = Path(subprocess.run(build, capture_output=True, text=True, check=True).stdout.strip())
+    """Return the paths on the node of the Pacekeeper package, a newer version of it, and Debian's crmsh."""
+    ours = Path(shutil.copy(debian_package.current(), tmp_path))
     newer = tmp_path / "newer"
     subprocess.run(["dpkg-deb", "--raw-extract", ours, newer], check=True)
     postinst = newer / "DEBIAN/postinst"
@@ -78,7 +77,7 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
     machine = Machine(tmp_path, {}, is_bare=True)
     try:
         machine.boot()
-        machine.run("rm", "-f", "/var/lib/man-db/auto-update")  # its index of pages takes longer than all of this
+        machine.run("rm", "-f", "/var/lib/man-db/auto-update")  # Indexing man pages is slow.
         yield machine
     finally:
         machine.close()
@@ -105,7 +104,7 @@ def test_a_package_lives_beside_others_and_is_replaced_under_a_running_node(
     others = do("dpkg", "--verify", *OTHERS)
     do("dpkg", "--remove", "crmsh")
 
-    # Installed: names that nobody has are ours, and nothing runs.
+    # Installation starts nothing, and links only the commands that no other package provides.
     install("ours")
     assert is_ours("crm")
     assert not is_ours("crm_mon")
@@ -114,15 +113,16 @@ def test_a_package_lives_beside_others_and_is_replaced_under_a_running_node(
     assert not is_ours("crm")
     assert do("dpkg", "--verify", *OTHERS) == others
 
-    # A node of our cluster needs all names.
+    # On a node, Pacekeeper replaces all commands.
     do("pacekeeper", "place")
     assert is_ours("crm")
     assert is_ours("crm_mon")
+    assert_documentation_is_installed(lambda line: do("sh", "-c", line))
     do("systemctl", "start", "heartbeat")
     machine.configure(CONFIGURATION)
     wait_for("both run", lambda: do("crm_mon", "-1").count("Started node1") == 2)
 
-    # Pacemaker's unit is our node's: who stops it by that name stops it. Scripts of packages do not.
+    # The pacemaker unit controls the node, except when a package script uses it.
     def is_active(name: str) -> bool:
         return machine.run("systemctl", "is-active", name).returncode == 0
 
@@ -146,7 +146,7 @@ def test_a_package_lives_beside_others_and_is_replaced_under_a_running_node(
     wait_for("both run again", lambda: machine.run("crm_mon", "-1").stdout.count("Started node1") == 2)
     begun = machine.journal()
 
-    # An upgrade leaves the node alone; what it starts from now on fits to what runs.
+    # An upgrade does not restart the node, and a respawned daemon still runs the old version.
     before = of_the_unit("MainPID")
     install("newer", "crmsh")
     assert is_ours("crm")
@@ -165,7 +165,7 @@ def test_a_package_lives_beside_others_and_is_replaced_under_a_running_node(
     do("systemctl", "restart", "heartbeat")
     assert NEWER in do("cat", f"/proc/{of_the_unit('MainPID')}/cmdline")
 
-    # Without our cluster everything is as it was.
+    # Removal restores the other packages' files.
     do("dpkg", "--remove", "pacekeeper")
     assert of_the_unit("ActiveState") == "inactive"
     assert machine.journal()[-1] == "one stop-end"

@@ -22,13 +22,15 @@ OURS = "ls -d /usr/sbin/pacekeeper /etc/logrotate.d/ha-pacekeeper /*/systemd/sys
 
 
 def in_checkout(site: Site, lines: Block, name: str) -> None:
-    """On a machine without a way to other networks, which has the checkout and what an index would have."""
+    """Run commands in a copy of the checkout, with downloaded wheels instead of a package index."""
     site.do(f'mkdir -p checkout; cd "{ROOT}"; cp -r --parents {SOURCES} /root/checkout', name)
-    site.do("\n".join(["cd checkout", "export PIP_NO_INDEX=1 PIP_FIND_LINKS=/lab/wheels", *lines.commands]), name)
+    environment = f'export PIP_NO_INDEX=1 PIP_FIND_LINKS=/lab/wheels PACEKEEPER_CHECKOUT="{ROOT}"'
+    site.do("\n".join(["cd checkout", environment, *lines.commands]), name)
 
 
 def install_by_package(site: Site, name: str) -> None:
-    make, install = block("installation.md", "## Debian and Ubuntu").commands
+    (make,) = block("installation.md", "## Debian and Ubuntu").commands
+    (install,) = block("installation.md", "install it with apt").commands
     assert (make, install) == (inline("README.md", "./run package"), inline("README.md", "apt install"))
     install_by_apt(site, install, debian_package.current(), name)
 
@@ -37,15 +39,13 @@ def install_by_pip(site: Site, name: str) -> None:
     needed = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
     subprocess.run([*pip, "download", "--dest", site.lab.directory / "wheels", "setuptools>=70.1", *needed], check=True)
-    lines = block("installation.md", "## Other systems")
-    assert lines.commands == block("README.md", "Elsewhere, with Python").commands
-    in_checkout(site, lines, name)
+    in_checkout(site, block("installation.md", "## Installing with pip"), name)
 
 
 def remove_package(site: Site, name: str) -> None:
     site.do(inline("installation.md", "apt remove"), name)
     site.do("test -e /var/lib/pacekeeper/cib/cib.xml", name)
-    site.do(f"{inline('installation.md', 'apt purge')} pacekeeper", name)
+    site.do(inline("installation.md", "apt purge"), name)
     site.do("test ! -e /var/lib/pacekeeper; test ! -e /usr/lib/pacekeeper; test -e /etc/ha.d/authkeys", name)
 
 
@@ -73,26 +73,30 @@ def test_two_bare_machines_become_a_cluster_that_survives_a_power_cut_and_are_ba
             said = site.ask("systemctl is-active heartbeat; systemctl is-enabled heartbeat", name)
             assert said.split() == ["inactive", "disabled"]
 
-        # Debian's crmsh is on these machines, and has the name until they are nodes.
-        init, place, take_back = block("installation.md", "`cluster leave` undoes it").commands
+        # Debian's crmsh provides `crm` until these machines join the cluster.
+        (init,) = block("installation.md", "add the prefix").commands
+        place = block("installation.md", "To replace the commands manually")
+        take_back = block("installation.md", "To restore the original commands")
         assert [init] == [f"pacekeeper {line}" for line in block("README.md", "On the first machine, as root").commands]
         for line, is_ours in ((place, True), (take_back, False)):
             site.do(line, "node2")
             assert ("Pacekeeper" in site.ask("crm_mon --version", "node2")) == is_ours
         join = join_line(site.typed(init, "node1"))
-        assert join.split()[:3] == block("README.md", "Type that line on the second machine").text.split()[:3]
+        assert join.split()[:3] == block("README.md", "Run that command on the second machine").text.split()[:3]
         site.typed(f"pacekeeper {join}", "node2")
         site.be_patient()
+        (fence_setup,) = block("README.md", "prompts for the device").commands
+        site.typed(f"{fence_setup} fence_lab socket=/lab/power", "node1", ["y"])
         for line in block("README.md", "Then, on any node").replacing({"10.0.0.50": ADDRESS}).commands:
-            site.typed(f"{line} fence_lab socket=/lab/power" if "fence-setup" in line else line, "node1", ["y"])
+            site.typed(line, "node1", [])
 
         by_pip = next(name for name, way in ways.items() if way == "pip")
         site.do("heartbeat stop", by_pip)
-        in_checkout(site, block("upgrade.md", "After an installation by pip"), by_pip)
+        in_checkout(site, block("upgrade.md", "If you installed with pip"), by_pip)
         site.do("heartbeat start", by_pip)
         survives_a_power_cut_and_a_reboot(site)
 
-        # The service moves away from the first that goes, and ends with the last.
+        # Uninstalling the active node moves the service. Uninstalling the last node stops it.
         fenced = len(site.lab.fencings)
         going = serves(site)
         (staying,) = set(ways) - {going}

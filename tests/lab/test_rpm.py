@@ -15,8 +15,9 @@ from host.install.diversions import OWN_LIST
 from tests.lab import debian_package
 from tests.lab.debian_package import PYTHON
 from tests.lab.debian_site import Site, machines
+from tests.lab.installed_documentation import assert_documentation_is_installed
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
-from tests.manual import Block, block, inline
+from tests.manual import block
 
 WATCHED = ("packages/", "host/install/", "docs/user/installation.md")
 pytestmark = [
@@ -62,11 +63,11 @@ tar -C / -c --no-recursion --files-from /lab/files | tar -x --keep-directory-sym
 mount -t proc proc proc; mount --rbind /dev dev
 """
 TYPES = ("cluster_exec_t", "cluster_var_lib_t", "cluster_var_log_t", "cluster_var_run_t")
-"""Debian's policy has others for Pacemaker."""
+"""The SELinux types that the module needs. Debian's policy does not define them."""
 
 
 def made(site: Site, name: str, version: int, body: str) -> str:
-    """Make a package of somebody else's; returns its path on the nodes."""
+    """Build an RPM from a spec body, and return its path on the nodes."""
     top = site.lab.directory / "rpmbuild"
     top.mkdir(exist_ok=True)
     head = f"Name: {name}\nVersion: {version}\nRelease: 1\nSummary: -\nLicense: -\nBuildArch: noarch\nAutoReq: no\n"
@@ -82,7 +83,7 @@ def prepare(site: Site, *tools: str) -> None:
 
 
 def later_version(site: Site, package: Path) -> str:
-    """Our package as a later one that has lost a file, made of its own files and scripts."""
+    """Repackage the RPM as a later version with one file removed."""
 
     def asked(form: str) -> str:
         return subprocess.check_output(["rpm", "-qp", "--queryformat", form, package], text=True)
@@ -113,8 +114,9 @@ rm {new}/lib/*/site-packages/lab/probe.py
 
 @pytest.mark.long(seconds=300, watches=WATCHED)
 def test_two_machines_become_a_cluster_behind_firewalld_that_no_package_disturbs() -> None:
-    make, by_dnf, by_zypper = block("installation.md", "## Fedora, RHEL and SUSE").commands
-    assert make == inline("README.md", "./run package --rpm")
+    assert block("installation.md", "## Fedora, RHEL and SUSE").commands == ["./run package --rpm"]
+    (by_dnf,) = block("installation.md", "On each Fedora or RHEL node").commands
+    (by_zypper,) = block("installation.md", "On each SUSE node").commands
     package = debian_package.as_rpm()
     with machines() as site:
         prepare(site, "dnf", "zypper", "firewalld")
@@ -123,8 +125,7 @@ def test_two_machines_become_a_cluster_behind_firewalld_that_no_package_disturbs
             ("node1", 'ID="rhel"', by_dnf.replace("dnf", "dnf -y --releasever=9")),
             ("node2", 'ID="sles"', by_zypper.replace("zypper", "zypper --non-interactive")),
         ):
-            typed = Block("", 0, line).replacing({"pacekeeper-VERSION.x86_64.rpm": package.name}).text
-            said = site.do(f"rm /etc/os-release; echo '{system}' >/etc/os-release; cd /lab; {typed} 2>&1", name)
+            said = site.do(f"rm /etc/os-release; echo '{system}' >/etc/os-release; cd /lab; {line} 2>&1", name)
             assert "scriptlet failed" not in said
             assert site.ask("systemctl is-active heartbeat; systemctl is-enabled heartbeat", name).split() == [
                 "inactive",
@@ -132,21 +133,22 @@ def test_two_machines_become_a_cluster_behind_firewalld_that_no_package_disturbs
             ]
             assert site.ask("rpm --verify pacekeeper", name) == ""
 
-        # Without the service nothing gets through, with it all does.
+        # The firewall blocks cluster traffic until the service is enabled.
         site.everywhere("systemctl reload dbus; systemctl enable --now firewalld")
         knock = f"timeout 5 bash -c '</dev/tcp/{site['node1'].address}/9899'"
         site.says(knock, "No route to host", on="node2")
-        site.everywhere(block("installation.md", "before `crm cluster init` or `join`"))
+        site.everywhere(block("installation.md", "before you create or join a cluster"))
         site.everywhere(
             "mkdir -p /etc/sysconfig; echo PACEKEEPER_KEEP=own own=1 | tr ' ' '\\n' >/etc/sysconfig/heartbeat"
         )
         site.form()
+        assert_documentation_is_installed(site.do)
         main = "systemctl show heartbeat -p MainPID --value"
         assert "own=1" in site.do(f"cat /proc/$({main})/environ")
         give_service(site)
         survives_a_power_cut_and_a_reboot(site)
 
-        # Pacemaker's package comes, is updated and goes; then ours is updated. The service notices nothing.
+        # Install, update and remove Pacemaker, then update Pacekeeper. The service is never interrupted.
         site.settle()
         name = serves(site)
         undisturbed = f"{main}; systemctl is-enabled heartbeat; cat {site.lab.journal}"
@@ -156,7 +158,7 @@ def test_two_machines_become_a_cluster_behind_firewalld_that_no_package_disturbs
             assert "failed" not in said
             site.do("systemctl reload-or-restart --marked", name)
             assert "Pacekeeper" in site.do("crm_mon --version", name)
-            assert "remote nodes come and go" in site.do("cat /usr/sbin/pcs", name)
+            assert "to add and remove remote nodes" in site.do("cat /usr/sbin/pcs", name)
             aside = "; ".join(f"{path}.distrib" for path in THEIRS.split())
             assert site.do(aside, name) == f"theirs {version}\n" * 3
             assert site.do(undisturbed, name) == before
@@ -173,7 +175,7 @@ def test_two_machines_become_a_cluster_behind_firewalld_that_no_package_disturbs
         assert "next/bin/python3" in site.do(f"cat /proc/$({main})/cmdline", name)
         site.wait_online()
 
-        # The node leaves in good order, and the others' package and the firewall are whole.
+        # Removal stops the node cleanly, and leaves Pacemaker's files and the firewall configuration intact.
         fenced = len(site.lab.fencings)
         (other,) = set(site.names) - {name}
         assert "failed" not in site.do("rpm --erase pacekeeper 2>&1", name)
@@ -216,7 +218,7 @@ def test_a_real_policy_takes_the_module_and_gives_the_files_their_contexts() -> 
 
 
 def files_of(*packages: str) -> str:
-    """Those of packages of this machine and of all that they depend on, a line each."""
+    """List the files of installed packages and their dependencies, one per line."""
     only = ["--installed", *(f"--no-{kind}" for kind in ("recommends", "suggests", "conflicts", "breaks", "replaces"))]
     tree = subprocess.check_output(["apt-cache", "depends", "--recurse", *only, "--no-enhances", *packages], text=True)
     names = re.findall(r"(?m)^\w\S*", tree)

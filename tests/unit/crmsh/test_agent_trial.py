@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from manage.agents import agent_process
+from tests.manual import block
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
-ROOT = Path(__file__).parents[3]
 METADATA = """<resource-agent name="File" version="1"><longdesc>A file.</longdesc><shortdesc>a file</shortdesc>
 <parameters><parameter name="state" required="1"><longdesc>Where.</longdesc><shortdesc>where</shortdesc>
 <content type="string"/></parameter></parameters><actions><action name="start" timeout="20s"/>
@@ -71,18 +71,21 @@ def test_a_good_agent_passes(cib: Path) -> None:
     [
         (
             ('|| rm -f "$state"; exit 0', '|| rm "$state"; exit $?'),
-            "stop of what was never started: wrong: exit code 1",
+            "stop before the first start: wrong: exit code 1",
         ),
         (("|| exit 7", "|| exit 1"), "monitor before the first start: wrong: exit code 1 (error), expected 7"),
-        (('touch "$state"', 'set -C; : >"$state"'), "start of what runs already: wrong: exit code"),
-        (("start) touch", "start) : touch"), "monitor of what runs: wrong: exit code 7 (not running), expected 0 (ok)"),
-        (('name="File"', 'name="Fail"'), "name in the meta-data: wrong: it is 'Fail', the file's is 'File'"),
+        (('touch "$state"', 'set -C; : >"$state"'), "start while already running: wrong: exit code"),
+        (
+            ("start) touch", "start) : touch"),
+            "monitor while running: wrong: exit code 7 (not running), expected 0 (ok)",
+        ),
+        (('name="File"', 'name="Fail"'), "name in the meta-data: wrong: 'Fail' does not match the file name 'File'"),
         (('<action name="stop" timeout="20s"/>', ""), "actions in the meta-data: wrong: stop missing"),
         (
             ("validate-all) ;;", "validate-all) exit 5;;"),
             "validate-all: wrong: exit code 5 (not installed), expected 0",
         ),
-        (("</resource-agent>", ""), "meta-data: wrong: it is no XML"),
+        (("</resource-agent>", ""), "meta-data: wrong: the output is not well-formed XML"),
         (('[ -z "$state" ] || rm', '[ -z "$state" ] && exit 6; rm'), "stop without parameters: advice: exit code 6"),
         (("*) exit 3", "*) exit 0"), "no-such-action: advice: exit code 0 (ok), expected 3 (unimplemented feature)"),
     ],
@@ -102,15 +105,13 @@ def test_a_service_that_runs_already_is_left_alone(cib: Path) -> None:
 def test_shipped_agents_are_tried_by_name(cib: Path) -> None:
     said = run(cib, "ra test ocf:pacekeeper:Dummy")
     assert said.out.splitlines()[-1].startswith("Dummy passed all ")
-    assert "'lsb:x' is no OCF agent" in run(cib, "ra test lsb:x").err
+    assert "'lsb:x' is not an OCF agent" in run(cib, "ra test lsb:x").err
     assert "there is no file ./Nobody" in run(cib, "ra test ./Nobody").err
 
 
 def test_the_example_of_the_manual_passes(cib: Path) -> None:
-    page = (ROOT / "docs/user/agents.md").read_text(encoding="utf-8")
-    block = page[page.index("    #!") : page.index("\nThe first line names")]
-    first, *lines = [line.removeprefix("    ") for line in block.splitlines()]
-    assert first.endswith("/python -I")
+    first, *lines = block("writing-agents.md", "This complete agent").text.splitlines()
+    assert first.endswith("/python3 -I")
     code = "\n".join([f"#!{sys.executable} -I", *lines])
     assert "/etc/cron.d" in code
     code = code.replace("/etc/cron.d", str(cib.parent / "cron.d"))
