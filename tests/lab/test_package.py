@@ -1,4 +1,4 @@
-"""The Debian package on a machine with a real systemd, beside Debian's Pacemaker and crmsh."""
+"""Tests the Debian package on a systemd node that also has Debian's Pacemaker and crmsh."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
 
 
 @pytest.mark.long(seconds=55, watches=("packages/", "pyproject.toml"))
-def test_a_package_lives_beside_others_and_is_replaced_under_a_running_node(
+def test_the_package_coexists_with_pacemaker_and_upgrades_without_a_restart(
     machine: Machine, packages: dict[str, str]
 ) -> None:
     def do(*command: str) -> str:

@@ -1,4 +1,4 @@
-"""README's way, and docs/user/installation.md: from two machines with nothing of ours to a cluster, and back."""
+"""Follows the README and the installation page: install with apt and pip, form a cluster, and uninstall."""
 
 import subprocess
 import sys
@@ -61,9 +61,7 @@ REMOVE = {"package": remove_package, "pip": remove_what_pip_installed}
 @pytest.mark.parametrize(
     ("first", "second"), [("package", "pip"), *([("pip", "package")] if FULL else [])], ids=lambda way: way
 )
-def test_two_bare_machines_become_a_cluster_that_survives_a_power_cut_and_are_bare_again(
-    first: str, second: str
-) -> None:
+def test_install_form_a_cluster_fail_over_and_uninstall(first: str, second: str) -> None:
     ways = {"node1": first, "node2": second}
     with machines() as site:
         before = site.ask(OURS)

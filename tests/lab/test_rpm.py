@@ -1,8 +1,4 @@
-"""The RPM, installed by the real rpm, dnf and zypper on machines with a real systemd and firewalld.
-
-They are Debian's below that. A package without files says that they have what ours requires, and another plays
-Pacemaker's, with scripts that do what systemd's macros for RPMs do.
-"""
+"""Installs the RPM with rpm, dnf and zypper on Debian nodes. Mock RPMs provide its dependencies and Pacemaker."""
 
 import re
 import shutil
@@ -113,7 +109,7 @@ rm {new}/lib/*/site-packages/lab/probe.py
 
 
 @pytest.mark.long(seconds=300, watches=WATCHED)
-def test_two_machines_become_a_cluster_behind_firewalld_that_no_package_disturbs() -> None:
+def test_a_cluster_behind_firewalld_keeps_running_during_package_updates() -> None:
     assert block("installation.md", "## Fedora, RHEL and SUSE").commands == ["./run package --rpm"]
     (by_dnf,) = block("installation.md", "On each Fedora or RHEL node").commands
     (by_zypper,) = block("installation.md", "On each SUSE node").commands
@@ -191,7 +187,7 @@ def test_two_machines_become_a_cluster_behind_firewalld_that_no_package_disturbs
 
 
 @pytest.mark.long(seconds=150, watches=("packages/rpm/",))
-def test_a_real_policy_takes_the_module_and_gives_the_files_their_contexts() -> None:
+def test_the_selinux_module_loads_and_defines_the_file_contexts() -> None:
     with machines(1) as site:
         prepare(site, "selinux-policy-default", "policycoreutils", "selinux-utils")
         package = site.bring(debian_package.as_rpm())
@@ -227,7 +223,7 @@ def files_of(*packages: str) -> str:
 
 
 @pytest.mark.long(seconds=90, watches=WATCHED)
-def test_a_node_runs_in_a_root_directory_that_has_only_what_the_package_requires() -> None:
+def test_a_node_runs_in_a_chroot_with_only_the_declared_dependencies() -> None:
     with machines(1) as site:
         package, base = site.bring(debian_package.as_rpm()), made(site, "base", 1, BASE)
         (site.lab.directory / "files").write_text(files_of(*REQUIRED))

@@ -1,4 +1,4 @@
-"""`crm ra test`: an agent does all that a cluster may ask of it, and its answers are judged."""
+"""Tests `crm ra test`, which runs an agent's actions and checks their exit codes."""
 
 from __future__ import annotations
 
@@ -90,19 +90,19 @@ def test_a_good_agent_passes(cib: Path) -> None:
         (("*) exit 3", "*) exit 0"), "no-such-action: advice: exit code 0 (ok), expected 3 (unimplemented feature)"),
     ],
 )
-def test_what_a_cluster_would_stumble_over_is_named(cib: Path, change: tuple[str, str], found: str) -> None:
+def test_agent_defects_are_reported(cib: Path, change: tuple[str, str], found: str) -> None:
     said = trial(cib, change)
     assert found in said.out
     assert ("File is not ready for a cluster" in said.err) == (": wrong: " in found)
 
 
-def test_a_service_that_runs_already_is_left_alone(cib: Path) -> None:
+def test_a_running_service_is_not_stopped(cib: Path) -> None:
     (cib.parent / "state").touch()
     assert "monitor before the first start: wrong: exit code 0 (ok), expected 7 (not running)" in trial(cib).out
     assert (cib.parent / "state").exists()
 
 
-def test_shipped_agents_are_tried_by_name(cib: Path) -> None:
+def test_a_built_in_agent_can_be_tested_by_name(cib: Path) -> None:
     said = run(cib, "ra test ocf:pacekeeper:Dummy")
     assert said.out.splitlines()[-1].startswith("Dummy passed all ")
     assert "'lsb:x' is not an OCF agent" in run(cib, "ra test lsb:x").err
