@@ -178,7 +178,7 @@ def clusters() -> Iterator[ClusterMaker]:
     """A function that makes a running cluster; afterwards no resource may ever have been active twice."""
     reason = available()
     if reason:
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with ExitStack() as stack:
         made: list[TestCluster] = []
 

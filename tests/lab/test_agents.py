@@ -291,9 +291,9 @@ def test_what_stands_in_the_way_of_an_address_is_the_exit_reason(tmp_path: Path)
             return result.exit_reason
 
         assert await reason(ip="10.11.0.9", nic="eth7") == "there is no interface eth7 on this node"
-        assert await reason(ip="192.0.2.1") == "no route to 192.0.2.1: name the interface by the parameter nic"
+        assert await reason(ip="192.0.2.1") == "no route to 192.0.2.1. Specify the interface with the nic parameter"
         inside(node, "ip address add 10.11.0.9/24 dev peer0")
-        assert await reason(**VIP) == "10.11.0.9 is on peer0 already, not on eth0"
+        assert await reason(**VIP) == "cannot add 10.11.0.9 to eth0: it is already on peer0"
         inside(node, "ip address del 10.11.0.9/24 dev peer0")
         await node.run(agent, "start", VIP)
         inside(node, "ip link set eth0 down")

@@ -65,7 +65,7 @@ def test_another_process_with_the_same_pid_is_not_taken_for_the_service(here: Wa
     pid = int((here.place.path / "pid").read_text(encoding="utf-8"))
     here.place.kill(pid)
     gone = here.call("anything", "monitor", parameters)
-    assert gone == (7, f"process {pid} has ended")
+    assert gone == (7, f"process {pid} has exited")
     # as if the kernel had given its number to a process that has nothing to do with it
     before = processes(here, "sleep")
     noted = here.place.path / "state/anything-tested.state"
@@ -117,12 +117,12 @@ def test_the_hook_decides_whether_the_service_works(here: WarmAgents) -> None:
 @pytest.mark.parametrize(
     ("wrong", "code", "reason"),
     [
-        ({"binfile": "/nowhere/x"}, 5, "parameter binfile: /nowhere/x is no program on this node"),
+        ({"binfile": "/nowhere/x"}, 5, "parameter binfile: /nowhere/x is not an executable file on this node"),
         ({"binfile": ""}, 6, "parameter binfile is required"),
         ({"user": "nobody-here"}, 5, "parameter user: there is no user 'nobody-here' on this node"),
-        ({"workdir": "/nowhere"}, 5, "parameter workdir: /nowhere is no directory on this node"),
-        ({"stop_timeout": "soon"}, 6, "parameter stop_timeout: 'soon' is no number of seconds"),
-        ({"binfile": "/bin/false"}, 1, "/bin/false ended at once, with code 1"),
+        ({"workdir": "/nowhere"}, 5, "parameter workdir: /nowhere is not a directory on this node"),
+        ({"stop_timeout": "soon"}, 6, "parameter stop_timeout: 'soon' is not a number of seconds"),
+        ({"binfile": "/bin/false"}, 1, "/bin/false exited immediately with code 1"),
     ],
 )
 def test_what_can_not_run_is_refused_with_its_reason(

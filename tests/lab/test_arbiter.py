@@ -31,7 +31,7 @@ def test_an_arbiter_and_an_address_decide_who_goes_on(make_cluster: ClusterMaker
 
     lab.cut("node1", "node2")  # its reset has undone a part
     lab[loser].start()
-    says(cluster, loser, f"{winner} serves: it has the vote of the arbiter third")
+    says(cluster, loser, f"{winner} is still active and holds the vote of the arbiter third")
     assert len(lab.fencings) == 1, "who comes up alone leaves the winner alone"
 
     lab.heal()
@@ -39,7 +39,7 @@ def test_an_arbiter_and_an_address_decide_who_goes_on(make_cluster: ClusterMaker
     lab.power_cut("third")
     arbiter.wait()
     for name in cluster.names:
-        says(cluster, name, "arbiter third: no answer; both nodes do without it")
+        says(cluster, name, "arbiter third: no answer; both nodes are operating without the arbiter")
     lab.cut("node1", "router")
     lab.cut("node1", "node2")
     lab.wait_for("the other one is fenced", lambda: len(lab.fencings) == 2)

@@ -54,7 +54,7 @@ def test_keys_and_nodes_change_under_a_busy_cluster(make_cluster: ClusterMaker) 
     changes, _ = busy.communicate()
     assert busy.returncode == 0
     assert int(changes.split()[-1]) > 1, "the cluster was at work meanwhile"
-    assert "node3 is off and has the old key only" in rotated.stdout + rotated.stderr
+    assert "node3 is offline and cannot rejoin with the old key" in rotated.stdout + rotated.stderr
     assert view(first) == view(second) == before, "nobody lost anybody"
     assert len([entry for entry in read(lab.journal) if "monitor" not in entry.what]) == journal, "nor a resource"
     keys = first.file("/etc/ha.d/authkeys").read_text()

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.lab
 @pytest.mark.long(seconds=15, watches=("lrmd/start_parameters.py", "pengine/transition/configuration_changes.py"))
 def test_a_promoted_resource_is_restarted_with_its_new_parameters():
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1"]) as lab:
         lab.write_cluster_files(ha_cf(["node1"]), KEYS)
         lab.write_cib(cib(lab, fencing=False, first="node1"))

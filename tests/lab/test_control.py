@@ -113,5 +113,6 @@ def test_a_failed_start_is_explained_in_the_status_and_in_the_log_of_its_node(ma
         "the failure is shown", lambda: "told to fail by" in cluster.lab["node1"].run(["crm_mon", "-1"]).stdout
     )
     logs = [cluster.lab[name].file("/var/log/ha-log").read_text() for name in cluster.names]
-    assert any("five: start failed (1); ocf:lab:Logged said: ocf-exit-reason:told to fail by" in log for log in logs)
+    failure = "five: start failed (exit code 1). Output of ocf:lab:Logged: ocf-exit-reason:told to fail by"
+    assert any(failure in log for log in logs)
     assert any("five_start_0 on node" in log and "returned 1 (error): told to fail by" in log for log in logs)

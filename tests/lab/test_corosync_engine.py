@@ -18,7 +18,7 @@ from tests.lab.conftest import KEYS, RESOURCES, ha_cf
 pytestmark = pytest.mark.lab
 SHELL = ("heartbeat/corosync/", "heartbeat/daemon/corosync_stack.py", "heartbeat/network/corosync_links.py")
 CONF = "/etc/corosync/corosync.conf"
-START = [sys.executable, "-Ic", "from heartbeat.corosync import service; service.start()"]
+START = [sys.executable, "-Ic", "from heartbeat.corosync import service_control; service_control.start()"]
 MB = 1_000_000
 
 
@@ -77,19 +77,19 @@ def test_what_keeps_a_node_from_starting_is_named(make):
         return done.stderr
 
     assert "not in nodelist; expected a node with 'name: node1'" in refusal("name: node1", "name: other")
-    assert "nobody counts votes" in refusal("provider: corosync_votequorum", "")
-    assert "has no end" in refusal("system {", "system {\nmore {", "check")
+    assert "votequorum is not enabled" in refusal("provider: corosync_votequorum", "")
+    assert "is not closed" in refusal("system {", "system {\nmore {", "check")
     assert "/etc/corosync/none" in refusal("version: 2", "version: 2\nkeyfile: /etc/corosync/none")
     node.run(["mkdir", "/run/corosync.pid"])
-    assert re.search("Corosync does not start .*lock file", refusal("", ""))
+    assert re.search("Corosync failed to start.*lock file", refusal("", ""))
     node.run(["rmdir", "/run/corosync.pid"])
-    assert "for engine corosync can be used" in node.run(["heartbeat", "check"]).stdout
+    assert "for engine corosync is valid" in node.run(["heartbeat", "check"]).stdout
     edit(node, "name: node1", "name: other")
     node.run(START)
-    assert "the running Corosync is other" in node.run(["heartbeat", "start"], check=False).stderr
+    assert "Corosync identifies this node as other" in node.run(["heartbeat", "start"], check=False).stderr
     node.reboot()
     node.run(["sh", "-c", "rm /usr/lib/*/libcpg.so.4*"])
-    assert "a library of Corosync 3 is missing (libcpg.so.4" in refusal("", "")
+    assert "a Corosync 3 library is missing (libcpg.so.4" in refusal("", "")
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
@@ -114,7 +114,7 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
     lab.wait_for("a stream beside each", lambda: len(one.run(streams).stdout.splitlines()) == 2)
     before = status(one)
     assert (before.engine, before.commands) == ("corosync", "unencrypted")
-    assert "a node still runs on it" in one.run([*START[:2], START[2].replace("start", "stop")], check=False).stderr
+    assert "cannot stop Corosync while" in one.run([*START[:2], START[2].replace("start", "stop")], check=False).stderr
 
     rules = "add table inet f\nadd chain inet f in { type filter hook input priority 0; }\n"
     two.run(["nft", "-f", "-"], stdin=f"{rules}add rule inet f in ip6 saddr fd00::1 drop\n")
@@ -127,7 +127,7 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
         third = "name: n3\nnodeid: 3\nring0_addr: 172.16.20.99\nring1_addr: fd00::3"
         edit(node, "nodelist {", f"nodelist {{\nnode {{\n{third}\n}}")
     one.run(["/usr/sbin/corosync-cfgtool", "-R"])
-    lab.wait_for("it is taken", lambda: "Corosync goes on with n3, node1, node2, lost after 5830 ms" in log(two))
+    lab.wait_for("the reload", lambda: "reloaded: nodes n3, node1, node2; deadtime 5830 ms" in log(two))
     assert status(one).view == before.view
 
 
@@ -200,7 +200,7 @@ def test_corosyncs_end_is_the_nodes_end(make, fencing):
     cause = boottime_ms()
     node.kill_daemon("corosync")
     wait_moved_from_node1(cluster, cause)
-    assert "Corosync has ended" in log(node)
+    assert "Corosync has exited" in log(node)
     assert [name for _, _, name in lab.fencings] == ["node1"] * fencing
     node.start()
     wait_whole(cluster)
@@ -271,7 +271,7 @@ def test_a_node_that_comes_with_another_engine_is_named_and_stops(make_cluster, 
     cluster.wait_running(on="node1")
     new.run(["heartbeat", "start"], check=False)
     lab.wait_for("it stops", lambda: not new.daemon_pids("heartbeat"))
-    assert f"node1 runs on engine {engine}, and node2 on engine {other}: this node stops" in log(new)
+    assert f"node1 runs on engine {engine}, and node2 on engine {other}. Stopping this node" in log(new)
     assert f"node2 runs on engine {other}, and node1 on engine {engine}" in log(there)
     assert status(there).quorum.quorate
 

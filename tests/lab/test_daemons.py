@@ -18,7 +18,7 @@ CIB_XML = "/var/lib/pacekeeper/cib/cib.xml"
 def unfenced() -> Iterator[TestCluster]:
     """Two nodes without fencing, both running: what a split does to the resources is not asked here."""
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     names = ["node1", "node2"]
     with Lab.create(names) as lab:
         lab.write_cluster_files(ha_cf(names), KEYS)
@@ -57,7 +57,7 @@ def test_an_executor_killed_amid_a_start_settles_it_before_anything_else(make_cl
     fault.unlink()
     cluster.lab[node].kill_daemon("lrmd")
     cluster.wait_running(on="node1", since=cause)
-    assert "start of four has no result: the executor died while it ran" in log(cluster, node)
+    assert "start of four has no result: the executor died while the operation was running" in log(cluster, node)
     assert "Logged start" not in said(cluster, node, "ps ax")
     assert {name: counts(cluster)[name] for name in ("one", "two", "three")} == {"one": 1, "two": 1, "three": 1}
 
@@ -72,7 +72,7 @@ def test_an_executor_killed_amid_a_stop_does_not_get_its_node_fenced(make_cluste
     fault.unlink()
     cluster.lab[node].kill_daemon("lrmd")
     cluster.wait("four is stopped", lambda seen: seen.idle and "four" not in seen.placements, on="node1")
-    assert "stop of four has no result: the executor died while it ran" in log(cluster, node)
+    assert "stop of four has no result: the executor died while the operation was running" in log(cluster, node)
     assert cluster.lab.fencings == []
     assert {name: counts(cluster)[name] for name in ("one", "two", "three")} == {"one": 1, "two": 1, "three": 1}
 
@@ -99,7 +99,7 @@ def test_without_fencing_a_node_whose_controller_dies_three_times_is_emptied_bef
     lab.wait_for("the group was started by the other node", lambda: "node2" in starts(read(lab.journal), "one"))
     unfenced.wait_running(on="node1", since=boottime_ms())
     assert double_starts(read(lab.journal)) == []
-    assert "Everything here is stopped: crmd is gone" in log(unfenced, "node1")
+    assert "Stopping all resources on this node: crmd is not running" in log(unfenced, "node1")
 
 
 @pytest.mark.long(seconds=20, watches=("crmd/member/membership.py", "crmd/dc/coordinator.py"))

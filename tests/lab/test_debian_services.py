@@ -94,7 +94,7 @@ class Cluster:
             said = self.status()
             told.update(re.findall(r"\* (\w+)\t\(systemd:\S+\):\t (.*)", said))
             places = {f"Started {node}" for node in nodes or NAMES}
-            return set(UNITS) == set(told) and set(told.values()) <= places and "Under Way" not in said
+            return set(UNITS) == set(told) and set(told.values()) <= places and "In Progress" not in said
 
         self.lab.wait_for(f"everything runs on {nodes}", is_told)
         found = {name: place.split()[-1] for name, place in told.items()}

@@ -78,7 +78,7 @@ def test_json_is_one_object_with_both_moves_and_nothing_else(place: Path, option
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("moment", "number"), [(0.7, signal.SIGINT), (1.2, signal.SIGTERM), ("has taken over", signal.SIGINT)]
+    ("moment", "number"), [(0.7, signal.SIGINT), (1.2, signal.SIGTERM), ("Failover to node2 completed", signal.SIGINT)]
 )
 @pytest.mark.parametrize("options", STAGES)
 def test_an_interrupted_demo_leaves_nothing(
@@ -128,9 +128,9 @@ def test_history_has_the_part_of_both_nodes_without_root_too(tmp_path: Path) -> 
         get = ["curl", "-sSkL", "--noproxy", "*", "-b", jar, "-c", jar]
         subprocess.run([*get, address], capture_output=True, check=True)
         page, deadline = "", time.monotonic() + 60
-        while "are together" not in page and time.monotonic() < deadline:
+        while not re.search("Cluster members: .* and ", page) and time.monotonic() < deadline:
             page = subprocess.check_output([*get, f"{address.partition('/enter')[0]}/history"], text=True)
         for name in NODES:
-            assert re.search(f"What {name} did before .* is missing: its log begins then", page), page
+            assert re.search(f"History from {name} before .* is missing: the log starts at that time", page), page
     finally:
         stage.close()

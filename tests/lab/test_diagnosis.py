@@ -105,7 +105,7 @@ def test_address_is_deleted_on_the_remote_node(site):
 def test_address_is_duplicated_on_the_remote_node(site):
     add, delete = (f"ip address {verb} {VIP}/16 dev eth0" for verb in ("add", "del"))
     with service(site, ADDRESS, "node2"), fault(site, "node3", add, delete):
-        assert_identified(site.lab, "vip runs on node3 without the cluster")
+        assert_identified(site.lab, "vip is running on node3 outside cluster control")
 
 
 def test_interface_is_missing(site):
@@ -192,7 +192,7 @@ def test_firewall_blocks_the_remote_port(site):
 
 def test_large_packets_are_dropped(site):
     with fault(site, "node2", firewall("input", "meta length > 1400 drop"), NO_FIREWALL):
-        assert_identified(site.lab, r"packets of 1500 bytes do not get through between node\d and node\d")
+        assert_identified(site.lab, r"drops packets of 1500 bytes between node\d and node\d")
 
 
 def test_node_freezes_for_most_of_the_deadtime(site):

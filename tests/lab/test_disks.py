@@ -51,8 +51,9 @@ def test_a_full_disk_refuses_changes_stops_nothing_and_is_forgotten_when_there_i
 
     cluster.lab.wait_for("a change is refused", is_refused)
     told = said[-1]
-    assert "is in force but is not kept, a crash may lose it: 2 of node1, node2 must keep it" in told
-    assert "these can't: node1 (No space left on device)" in told
+    assert "was applied but is not on enough disks, so a crash may lose it" in told
+    assert "2 of the nodes node1, node2 must store the change" in told
+    assert "these cannot: node1 (No space left on device)" in told
     node.run(["sh", "-c", f"rm {STATE}/filler* {STATE}/probe*"])
     change = ["crm", "configure", "property", "batch-limit=8"]
     cluster.lab.wait_for("changes are taken", lambda: other.run(change, check=False).returncode == 0)
@@ -72,7 +73,7 @@ def test_a_file_system_that_turned_read_only_refuses_changes_until_it_can_be_wri
     node.run(["mount", "-o", "remount,ro", STATE])
     refused = other.run(["crm", "configure", "property", "batch-limit=7"], check=False)
     assert refused.returncode == 1
-    assert "these can't: node1 (Read-only file system)" in refused.stderr + refused.stdout
+    assert "these cannot: node1 (Read-only file system)" in refused.stderr + refused.stdout
     again = node.run(["crm", "configure", "property", "batch-limit=9"], check=False)
     assert "the configuration was not changed" in again.stderr + again.stdout
     node.run(["mount", "-o", "remount,rw", STATE])

@@ -20,7 +20,7 @@ PLACE = "/var/lib/data"
 def patient():
     """Two nodes with a deadtime of 30 s, which are not started yet."""
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     names = ["node1", "node2"]
     with Lab.create(names) as lab:
         times = ha_cf(names, initdead=60).replace("deadtime 1\n", "deadtime 30\n").replace("500ms", "10")
@@ -63,11 +63,11 @@ def test_a_disk_and_an_address_that_were_taken_by_hand_while_the_software_was_st
     patient.wait("node2 is back", lambda seen: seen.idle and len(seen.members) == 2, on="node1", since=cause)
     health = first.run(["crm", "cluster", "health"], check=False)
     assert health.returncode == 1
-    assert "fs runs on node1, node2: once is meant" in health.stdout
+    assert "fs runs on node1, node2: it must be active on only one node" in health.stdout
 
     first.run(["crm", "maintenance", "off"])
     lab.wait_for("node1 alone has both", lambda: holders() == (["node1"], ["node1"]))
-    assert "fs counts as active on node1, node2" in "".join(node.file(LOG).read_text() for node in (first, second))
+    assert "fs is considered active on node1, node2" in "".join(node.file(LOG).read_text() for node in (first, second))
     assert lab.fencings == []
 
 

@@ -120,12 +120,12 @@ def test_two_nodes_lose_a_link_the_arbiter_and_a_device(make_cluster):
     trial.link("eth1", works=True)
     trial.comes_true(rows["arbiter third"], lambda: lab.power_cut("third"))
     arbiter.wait()
-    assert "does not answer now" in trial.rows()["arbiter third"]["remarks"][0]
+    assert "the arbiter is not responding" in trial.rows()["arbiter third"]["remarks"][0]
     trial.comes_true(rows["device first"], lambda: [lab[name].run(["rm", "/run/power"]) for name in cluster.names])
     trial.crm("cluster fence-test")
     rows = trial.rows("node2")
     assert (rows["device first"]["device"], rows["node node1"]["device"]) == ("failed", "answered")
-    assert "nothing else can fence" in rows["device power"]["remarks"][0]
+    assert "no other device can fence" in rows["device power"]["remarks"][0]
     trial.comes_true(rows["node node1"], lambda: lab.power_cut("node1"))
 
 

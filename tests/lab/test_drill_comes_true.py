@@ -222,7 +222,7 @@ class Site:
 @pytest.mark.parametrize("name", SITES)
 def test_each_single_loss_ends_where_and_when_it_was_foretold(name):
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     count, configurations = SITES[name]
     wrong = []
     with Lab.create([f"node{number}" for number in range(1, count + 1)]) as lab:

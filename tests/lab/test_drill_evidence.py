@@ -103,7 +103,11 @@ def test_redis_in_a_bundle_is_checked_from_a_node_that_hosts_no_replica(make_clu
         return observer.run(["crm", "cluster", "health"], check=False).stdout
 
     def wait_for_replication() -> None:
-        lab.wait_for("replication", lambda: "cache is replicated" in (seen := health()) and "over yet" not in seen, 300)
+        lab.wait_for(
+            "replication",
+            lambda: "cache is replicated" in (seen := health()) and "cannot be promoted yet" not in seen,
+            300,
+        )
 
     wait_for_replication()
     lab[standby].run(
@@ -113,14 +117,14 @@ def test_redis_in_a_bundle_is_checked_from_a_node_that_hosts_no_replica(make_clu
     assert "bytes behind the primary" in health()
     redis(standby, "client kill type master")
     assert re.search(rf"wrong +cache is not replicated .*host {standby}.*link to the primary is down", health())
-    assert "NOT in step" in crm(cluster, f"cluster drill {primary}")
+    assert "NOT in sync" in crm(cluster, f"cluster drill {primary}")
     assert "is not in sync" in crm(cluster, f"cluster drill --move {primary} --force", code=1)
 
     lab[standby].run(["nft", "delete table ip cut"])
     wait_for_replication()
     report = crm(cluster, f"cluster drill --move {primary} -y")
     assert f"{primary}: passed\n" in report
-    assert "replicas are in step (cache)" in report
+    assert "replicas are in sync (cache)" in report
     assert "caches: 172.16.20.131 or 172.16.20.132 port 6379" in report
     assert [redis(host, "get orders") for host in (standby, "node2")] == ["3", "3"]
 
@@ -149,7 +153,7 @@ def test_a_guest_is_drilled_and_a_stop_that_ends_in_fencing_fails(make_cluster: 
     # Only node1 has a route to the guest.
     assert "/none: No such file" in lab["node2"].run([python, "-I", "-c", INSPECT_GUEST]).stdout
     refusal = crm(cluster, "cluster drill -y --reset guest1", code=1)
-    assert ("only --move" in refusal, "asking the fencing devices" in refusal) == (True, False)
+    assert ("only --move" in refusal, "testing the fencing devices" in refusal) == (True, False)
     report = forced(cluster, "guest1")
     assert (report["verdict"], len(report["unverified"])) == ("passed", 1), report
     rows = {each["service"]: each for each in report["services"]}
@@ -163,7 +167,7 @@ def test_a_guest_is_drilled_and_a_stop_that_ends_in_fencing_fails(make_cluster: 
         lab[name].run(["install", "/dev/stdin", f"{OCF}/Hanging"], stdin=hanging)
     load(cluster, "primitive slow ocf:lab:Hanging\nlocation slow-home slow 100: node1\n")
     lab["node1"].run(["touch", "/run/hang"])
-    drill = begin(cluster, "--stop node1", "is being stopped")
+    drill = begin(cluster, "--stop node1", "stopping the cluster software on node1")
     lab.wait_for("the stop", lambda: not lab["node1"].run(["test", "-e", "/run/hangs"], check=False).returncode, 300)
     lab["node1"].pause()
     assert any("node1 was fenced, which was not planned" in line for line in drill.stderr)

@@ -167,7 +167,7 @@ def test_an_agent_has_its_time_after_a_signal_and_ends_with_its_container(execut
         run_id = executor.begin("start")
         executor.until((tmp_path / "begun").exists)
         os.kill(pid, signal.SIGKILL)
-        assert executor.end(run_id) == (1, "ocf-exit-reason:the container b-podman-0 does not run\n")
+        assert executor.end(run_id) == (1, "ocf-exit-reason:the container b-podman-0 is not running\n")
         assert [executor.run(action)[0] for action in ("monitor", "stop", "promote")] == [7, 0, 1]
 
 
@@ -198,7 +198,7 @@ def test_an_agent_that_names_the_hosts_python_can_not_change_it(staying, tmp_pat
     [
         ("echo 'Error: no such container b-podman-0' >&2; exit 125", 0, ""),
         ("echo 'database is locked' >&2; exit 125", 1, "database is locked"),
-        ("echo $PPID", 1, "is in no container"),
+        ("echo $PPID", 1, "is not in a container"),
     ],
 )
 def test_a_stop_is_good_only_where_the_container_is_known_to_be_gone(executor, tmp_path, text, code, words) -> None:

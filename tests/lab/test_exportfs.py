@@ -62,8 +62,8 @@ def test_several_directories_have_numbers_that_follow(server: WarmAgents) -> Non
     assert codes(server, "start monitor", parameters) == [0, 0]
     assert table(server) == ["a\t10.0.0.0/24 7", "b\t10.0.0.0/24 8"]
     server.place.run(f"exportfs -u 10.0.0.0/24:{server.place.path}/b")
-    assert server.call("exportfs", "monitor", parameters).reason.endswith(
-        "/b is not exported to 10.0.0.0/24, others are"
+    assert server.call("exportfs", "monitor", parameters).reason == (
+        f"only some exports are active: {server.place.path}/b is not exported to 10.0.0.0/24"
     )
     assert codes(server, "stop monitor", parameters) == [0, 7]
     assert table(server) == []
@@ -101,7 +101,7 @@ def test_locks_are_dropped_and_the_lease_time_is_waited_for(server: WarmAgents) 
     parameters = export(server, wait_for_leasetime_on_stop="1")
     assert codes(server, "start", parameters) == [0]
     assert server.call("exportfs", "stop", parameters, OCF_RESKEY_CRM_meta_timeout="1500").code == 0
-    assert server.said == "the stop's timeout is too short for the lease time, which takes 92 s\n"
+    assert server.said == "the stop timeout is too short to wait 92 s for NFSv4 leases to expire\n"
     assert server.place.run("cat /proc/fs/nfsd/unlock_filesystem") == f"{server.place.path}/a\n"
     server.place.run("umount /proc/fs/nfsd")
 
@@ -109,12 +109,12 @@ def test_locks_are_dropped_and_the_lease_time_is_waited_for(server: WarmAgents) 
 @pytest.mark.parametrize(
     ("wrong", "code", "reason"),
     [
-        ({"directory": "/nowhere"}, 5, "parameter directory: /nowhere is no directory on this node"),
+        ({"directory": "/nowhere"}, 5, "parameter directory: /nowhere is not a directory on this node"),
         ({"directory": ""}, 6, "parameter directory is required"),
-        ({"fsid": "1,2"}, 6, "parameter fsid: '1,2' is no number, UUID or root"),
-        ({"directory": "/tmp /usr", "fsid": "root"}, 6, "parameter fsid: 'root' has to be a number for several"),
-        ({"clientspec": "10.0.0.0/24 10.1.0.0/24"}, 6, "parameter clientspec: a resource exports to one client"),
-        ({"clientspec": "nobody.invalid"}, 1, "/a can't be exported to nobody.invalid: exportfs: Failed to resolve"),
+        ({"fsid": "1,2"}, 6, "parameter fsid: '1,2' is not a number, a UUID or 'root'"),
+        ({"directory": "/tmp /usr", "fsid": "root"}, 6, "parameter fsid: 'root' must be a number when several"),
+        ({"clientspec": "10.0.0.0/24 10.1.0.0/24"}, 6, "parameter clientspec: specify only one host"),
+        ({"clientspec": "nobody.invalid"}, 1, "/a to nobody.invalid: exportfs: Failed to resolve"),
         ({"options": "rw,nonsense"}, 1, 'unknown keyword "nonsense"'),
     ],
 )

@@ -29,9 +29,9 @@ def test_all_devices_are_asked_and_a_node_is_reset_where_nothing_speaks_against_
     cluster.wait_running(on="node1")
     bad = node1.run(["crm", "cluster", "fence-test"], check=False)
     assert bad.returncode == 1
-    assert "broken  node2     node1" in bad.stdout
+    assert "broken  node2        node1" in bad.stdout
     health = node1.run(["crm", "cluster", "health"], check=False).stdout
-    assert "fencing device broken does not answer (asked on node1, node2)" in health
+    assert "fencing device broken does not answer (tested from node1, node2)" in health
     node1.run(["crm", "-F", "configure", "delete", "broken"])
     cluster.wait_running(on="node1")
 

@@ -90,7 +90,7 @@ def test_a_member_that_a_device_only_claims_to_have_reset_ends_before_others_sta
         since=since,
     )
     assert lab.fencings == []
-    assert "says that this node was fenced, and it was not" in log(lab, "node2")
+    assert "reported this node as fenced, but it is still running" in log(lab, "node2")
 
 
 def log(lab: Lab, node: str = "node1") -> str:

@@ -46,23 +46,23 @@ def start(lab: Lab) -> str:
 )
 def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(NAMES) as lab:
         first, second, third, fourth = lab.nodes.values()
         links = start(lab)
         assert first.run(["heartbeat", "stop", "--node", "node2"], check=False).returncode == 2
 
         third.run(["sed", "-i", "s/^deadtime.*/deadtime 30/", HA_CF])
-        sentence = "node3 has another deadtime than node1, node2 and node4 (30s, not 15s)"
+        sentence = "node3 has a different deadtime setting from node1, node2 and node4 (30s, not 15s)"
         for line in ("crm cluster health", "crm cluster check", "heartbeat check"):
             said = told(first, line)
             assert sentence in said
             assert "'heartbeat restart'" not in said
         assert sentence in told(third, "heartbeat restart")
         lab.wait_for("node3 is back", partial(is_online, first, " ".join(NAMES)))
-        assert f"{sentence} in ha.cf, and works with it" in told(first, "crm cluster health")
+        assert f"{sentence} in ha.cf, and these values are in effect" in told(first, "crm cluster health")
         third.run(["sed", "-i", "s/^deadtime.*/deadtime 15/", HA_CF])
-        assert "node3: deadtime: 15000ms, until then 30000ms. Warning: A restart" in told(first, "crm cluster health")
+        assert "node3: deadtime: 15000ms (currently 30000ms). Warning: A restart" in told(first, "crm cluster health")
 
         crm(third, "cluster leave -y")
         assert third.address not in first.file(HA_CF).read_text()
@@ -75,7 +75,7 @@ def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
         assert all(line.startswith("well ") for line in crm(first, "cluster check").splitlines())
 
         second.run(["sh", "-c", f"echo ucast {INTERFACE} {third.address} >>{HA_CF} && heartbeat reload"])
-        left = f"ha.cf on node2 has a ucast line for {third.address}, which is no node's address"
+        left = f"ha.cf on node2 has a ucast line for {third.address}, which does not belong to any node"
         assert left in told(first, "crm cluster check")
         crm(first, "cluster remove -F node2")
         assert second.address not in first.file(HA_CF).read_text()
@@ -84,7 +84,7 @@ def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
 @pytest.mark.long(seconds=45, watches=("heartbeat/file_changes.py",))
 def test_a_member_of_the_last_release_is_asked_and_told_with_the_others(tmp_path: Path) -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     try:
         commands = released.make(tmp_path, released.EARLY_RELEASES[-1])
     except released.NotInHistory as error:
@@ -93,7 +93,7 @@ def test_a_member_of_the_last_release_is_asked_and_told_with_the_others(tmp_path
         first, old, third = lab.nodes.values()
         old.commands = commands
         start(lab)
-        assert "as far as known: node2 told none" in told(first, "crm cluster check")
+        assert "settings in ha.cf (not reported by node2)" in told(first, "crm cluster check")
         assert "well   all nodes were looked at" in told(old, "crm cluster check")
         crm(first, "cluster remove -F node3")
         assert "node3" not in old.file(HA_CF).read_text()

@@ -35,7 +35,7 @@ def test_a_disk_that_can_not_be_read_any_more_fails_the_monitor_that_reads_it(he
     here.run(f"truncate -s 0 {image}")
     assert here.agent("monitor", parameters).code == 0
     result = here.agent("monitor", parameters, OCF_CHECK_LEVEL="10")
-    assert result == (1, f"{device} can't be read: Input/output error")
+    assert result == (1, f"cannot read {device}: Input/output error")
     assert here.agent("stop", parameters).code == 0
 
 

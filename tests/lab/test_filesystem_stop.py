@@ -132,7 +132,7 @@ def test_what_was_detached_lazily_is_still_in_use_until_its_users_are_gone(here:
     here.run(f"umount -l {here.mnt}")
     kept = here.agent("stop", {**disk, "force_unmount": "false"}, timeout="1000")
     assert kept.code == 1
-    assert "is still in use, though it is mounted nowhere" in kept.reason
+    assert "is still in use although it is no longer mounted" in kept.reason
     assert kept.reason.endswith("(sleep)")
     assert here.agent("stop", disk) == (0, "")
     assert user.wait(5) == -15

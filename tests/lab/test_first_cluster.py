@@ -52,22 +52,22 @@ def test_machines_with_nothing_become_a_cluster_by_one_line_each() -> None:
         lab.boot()
         first, second, third = lab.nodes.values()
         line = invited(first, "cluster init -y -n shop")
-        assert "a cluster runs on this machine already" in crm(first, "cluster init -y -F", fails=1)
+        assert "a cluster is already running on this machine" in crm(first, "cluster init -y -F", fails=1)
 
         # What is wrong is named, and nothing is changed.
         second.run(["nft", "-f", "-"], stdin=FIREWALL)
         said = crm(second, line, fails=1)
-        assert "datagrams from node1 do not reach node2 on UDP port 694" in said
+        assert "packets from node1 do not reach node2 on UDP port 694" in said
         assert "open UDP port 694 in the firewall of node2" in said
         second.run(["nft", "delete", "table", "inet", "firewall"])
         strange = with_other(line, fingerprint=bytes(FINGERPRINT_BYTES))
-        assert "is not the node that printed this token" in crm(second, strange, fails=1)
+        assert "did not issue this token" in crm(second, strange, fails=1)
         assert "the token is wrong" in crm(second, with_other(line, secret=b"a mere guess"), fails=1)
         assert not second.file("/etc/ha.d/ha.cf").exists()
         assert "node2" not in first.file("/etc/ha.d/ha.cf").read_text()
 
         crm(second, line)
-        assert "the token was used, or its time is over" in crm(third, line, fails=1)
+        assert "the token was already used or has expired" in crm(third, line, fails=1)
         crm(first, "configure property stonith-enabled=false")
         crm(first, "-w configure primitive page ocf:pacekeeper:Dummy")
         crm(third, invited(second, "cluster add node3"))
@@ -81,7 +81,7 @@ def test_machines_with_nothing_become_a_cluster_by_one_line_each() -> None:
         lab.wait_for("node3 is lost", partial(is_online, first, "node1 node2"))
         third.boot()
         line = invited(first, "cluster add")
-        assert "If it is off for good, say yes or use -y" in crm(third, line, fails=1)
+        assert "permanently powered off, confirm at the prompt or use -y" in crm(third, line, fails=1)
         crm(third, f"{line} -y")
         assert is_online(first, "node1 node2 node3")
 
@@ -91,7 +91,9 @@ def test_machines_with_nothing_become_a_cluster_by_one_line_each() -> None:
         second.run(["sh", "-c", move])
         crm(first, f"cluster address {second.address} {NEW_ADDRESS}")
         assert f"ucast {INTERFACE} {NEW_ADDRESS}" in third.file("/etc/ha.d/ha.cf").read_text()
-        assert f"the name node2 leads to {second.address}" in first.run(["crm", "cluster", "check"], check=False).stdout
+        assert (
+            f"the name node2 resolves to {second.address}" in first.run(["crm", "cluster", "check"], check=False).stdout
+        )
 
         crm(third, "cluster leave -y")
         assert is_online(first, "node1 node2")

@@ -18,7 +18,7 @@ ACLS = """<acls><acl_role id="most"><acl_permission id="all" kind="read" xpath="
 @pytest.mark.long(seconds=25, watches=("host/health/runner.py", "crmd/health_report.py", "crmd/serving/api.py"))
 def test_acls_apply_to_the_background_result() -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1"]) as lab:
         lab.write_cluster_files(ha_cf(["node1"], initdead=30).replace("deadtime 1", "deadtime 10"), KEYS)
         lab.boot()

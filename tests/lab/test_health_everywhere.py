@@ -56,7 +56,7 @@ class Administrator:
 @pytest.mark.long(seconds=150, watches=("host/health/", "crmd/daemon/health_monitor.py", "manage/status/node_findings"))
 def test_all_interfaces_agree_and_the_advice_resolves_each_finding() -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1", "node2"]) as lab:
         lab.write_cluster_files(f"{HA_CF}node node1 node2\n", KEYS)
         lab.write_cib(cib(lab, fencing=True, first="node1").replace('interval="1s"', 'interval="10s"'))

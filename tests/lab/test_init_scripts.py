@@ -128,7 +128,12 @@ def test_a_unit_that_an_update_has_renamed_is_judged_by_its_script(machine: Mach
     if name == "apache":  # Debian's script can't start it without its unit
         sh(machine, "crm -w resource unmanage apache")
     sh(machine, f"systemctl kill {unit}")
-    wait_told(machine, r"apache\s.*Stopped" if name == "apache" else "`/etc/init.d/nginx status` the service does not")
+    wait_told(
+        machine,
+        r"apache\s.*Stopped"
+        if name == "apache"
+        else "`/etc/init.d/nginx status` reports that the service is not running",
+    )
     sh(machine, f"cd /lib/systemd/system; mv renamed.service {unit}.service; systemctl daemon-reload")
     sh(machine, f"crm -w resource manage {name}")
     wait_for("it answers again", lambda: holds(machine, ANSWERS[name]))
@@ -144,7 +149,7 @@ def test_a_script_without_a_unit_says_itself_whether_it_runs(machine: Machine) -
     sh(machine, "cp /bin/sleep /usr/local/bin/oldd; crm -w resource cleanup")
     wait_told(machine, r"old\s.*Started node1")
     sh(machine, "kill -9 $(cat /run/old.pid)")
-    wait_told(machine, "the service does not run")
+    wait_told(machine, "the service is not running")
     wait_for("it runs again", lambda: holds(machine, "pidof oldd"))
     sh(machine, "crm -w resource stop old; SYSTEMCTL_SKIP_REDIRECT=1 /etc/init.d/old start; crm -w resource refresh")
     wait_for("what was started past systemd is found and stopped", lambda: not holds(machine, "pidof oldd"))

@@ -58,15 +58,18 @@ def test_machines_without_ipv4_become_a_cluster_and_hear_of_a_way_that_shrinks(n
         assert all(line.startswith("well ") for line in crm(second, "cluster check").splitlines())
 
         second.run(["ip", "link", "set", INTERFACE, "mtu", "1400"])
-        told = f"link ucast6 {INTERFACE}: packets of 1500 bytes do not get through to or from node2, those of 1400 do"
+        told = (
+            f"link ucast6 {INTERFACE}: MTU problem on the path to or from node2: "
+            "packets of 1500 bytes are dropped, but packets of 1400 bytes arrive"
+        )
         lab.wait_for("the status says it", lambda: told in shell(first, "heartbeat status"))
         crm(first, f"configure property stonith-enabled=false cluster-name={'long' * 1000}")
         assert "long" * 1000 in second.run(["cibadmin", "-Q"]).stdout
-        told = f"on link ucast6 {INTERFACE} packets of 1500 bytes do not get through between node1 and node2"
+        told = f"link ucast6 {INTERFACE} drops packets of 1500 bytes between node1 and node2"
         assert told in shell(second, "crm cluster health")
         said = shell(first, "crm cluster check")
         assert told in said
-        assert f"the MTU here, do not get through to node2 ({network}2)" in said
+        assert f"(the local MTU) do not reach node2 ({network}2)" in said
 
         crm(first, "cluster backup /root/saved")
         crm(second, "cluster leave -y")
@@ -132,7 +135,7 @@ def test_the_last_ipv4_link_goes_only_after_the_last_released_member(tmp_path: P
         for line in ("heartbeat reload", "heartbeat check", "heartbeat restart", "crm cluster check"):
             done = new.run(line.split(), check=False)
             assert done.returncode, line
-            assert "no IPv4 link is left, and the version on old knows no other" in done.stdout + done.stderr, line
+            assert "no IPv4 link is left, which would disconnect old" in done.stdout + done.stderr, line
         assert f"link bcast {INTERFACE}: hears old\n" in shell(new, "heartbeat status")
         assert "network.refused" not in old.file("/var/log/pacekeeper/ha-log").read_text()
 

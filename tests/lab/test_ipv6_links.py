@@ -162,7 +162,10 @@ def test_the_only_link_loses_large_packets_in_one_direction_and_messages_go_on(c
         lambda: narrow(cabled, 1) + narrow(cabled, 2) == [NarrowPath(peer, 1500, 1400) for peer in ("node2", "node1")],
     )
     wait_for_more_messages(cabled)
-    said = f"On {name} packets of 1500 bytes do not get through between this node and node2, those of 1400 do"
+    said = (
+        f"MTU problem on {name} between this node and node2: "
+        "packets of 1500 bytes are dropped, but packets of 1400 bytes arrive"
+    )
     wait_for("the log says it", lambda: said in log(cabled, 1))
     mend(cabled, 2)
     wait_for("it is over", lambda: "link.wide" in log(cabled, 1) and not narrow(cabled, 1) + narrow(cabled, 2))

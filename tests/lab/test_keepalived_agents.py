@@ -104,7 +104,7 @@ def test_a_start_tells_a_swallowed_hardware_address_from_silence(here: Room, wit
         f"ip netns exec other nft 'add table netdev t; add chain netdev t c {{ type filter hook {direction} "
         f"device eth0 priority 0; }}; add rule netdev t c ether {field} {VMAC['mac']} drop'"
     )
-    assert f"a switch swallows {VMAC['mac']}" in start(witness).reason
+    assert f"a switch drops frames from {VMAC['mac']}" in start(witness).reason
     assert start(f"{witness}0") == Result(0, "")
 
 
@@ -122,6 +122,6 @@ def test_a_kernel_without_ipvs_is_named(here: Room) -> None:
         "virtual_server 192.0.2.1 80 {\n protocol TCP\n real_server 192.0.2.2 80 {\n }\n}\n"
     )
     assert here.agent("start", given, type="ipvs") == Result(
-        5, "this node's kernel has no IPVS: the module ip_vs can't be loaded"
+        5, "the kernel does not support IPVS: cannot load the ip_vs module"
     )
     assert [here.agent(action, given, type="ipvs").code for action in ("stop", "monitor")] == [0, 7]

@@ -33,7 +33,8 @@ def test_services_move_when_they_are_stopped_and_not_when_deadtime_is_over(make_
         lambda seen: all(seen.placements.get(name) == "node2" for name in RESOURCES),
         on="node2",
     )
-    assert "Nothing runs on node1 any more" in cluster.lab["node2"].file("/var/log/ha-log").read_text(errors="replace")
+    peer_log = cluster.lab["node2"].file("/var/log/ha-log").read_text(errors="replace")
+    assert "All resources on node1 have stopped" in peer_log
 
 
 @pytest.mark.long(seconds=40, watches=("heartbeat/last_words.py", "heartbeat/daemon/crash_cleanup.py"))
@@ -58,4 +59,5 @@ def test_after_exit_stops_the_services_and_informs_the_peer(make_cluster: Cluste
         lambda seen: all(seen.placements.get(name) == "node2" for name in RESOURCES),
         on="node2",
     )
-    assert "Nothing runs on node1 any more" in cluster.lab["node2"].file("/var/log/ha-log").read_text(errors="replace")
+    peer_log = cluster.lab["node2"].file("/var/log/ha-log").read_text(errors="replace")
+    assert "All resources on node1 have stopped" in peer_log

@@ -79,7 +79,7 @@ class Hosts:
 @pytest.mark.parametrize("target", ["of today", "released"])
 def test_a_live_migration_ends_in_one_place(target, tmp_path, request):
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     (tmp_path / "Guest").write_text(AGENT)
     with Lab.create(NAMES) as lab:
         if target == "released":

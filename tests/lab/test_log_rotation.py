@@ -19,7 +19,7 @@ OPEN_FILES = ["sh", "-c", "readlink /proc/[0-9]*/fd/* || true"]
 @pytest.mark.long(seconds=40, watches=("host/log_rotation.py", "host/install/system_files.py", "ipc/log/rotation.py"))
 def test_rotation_reopens_all_logs_and_applies_no_edit(tmp_path_factory):
     if reason := available() or ("" if shutil.which("logrotate") else "logrotate is missing"):
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     try:
         versions = {f"v{each[:7]}": released.make(tmp_path_factory.mktemp("v"), each) for each in released.RELEASES}
     except released.NotInHistory as error:

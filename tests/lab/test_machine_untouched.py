@@ -21,7 +21,7 @@ PLACES = (
 @pytest.fixture
 def lab() -> Iterator[Lab]:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1"]) as made:
         made.boot()
         made.client.boot()

@@ -52,7 +52,7 @@ def test_without_fencing_what_was_left_running_is_started_nowhere_else(make_clus
     assert running_on(cluster, "node1") == here
 
     set_maintenance(cluster, "false", on="node2")
-    cluster.lab.wait_for("the reason is told", lambda: "Left running" in cluster.lab["node2"].run(SHOWN).stdout)
+    cluster.lab.wait_for("the notice appears", lambda: "were left running" in cluster.lab["node2"].run(SHOWN).stdout)
     assert running_on(cluster, "node2") == set(RESOURCES) - here
 
     cause = boottime_ms()
@@ -70,7 +70,7 @@ def test_a_person_can_say_that_the_node_is_off(make_cluster: ClusterMaker) -> No
     assert {"one", "two"} <= running_on(cluster, "node1")
     cluster.lab.power_cut("node1")
     cluster.lab["node2"].run(["crm", "resource", "manage", "service"])
-    cluster.lab.wait_for("the reason is told", lambda: "Left running" in cluster.lab["node2"].run(SHOWN).stdout)
+    cluster.lab.wait_for("the notice appears", lambda: "were left running" in cluster.lab["node2"].run(SHOWN).stdout)
     cause = boottime_ms()
     cluster.lab["node2"].run(["stonith_admin", "--confirm=node1"])
     cluster.wait_running(on="node2", since=cause)

@@ -52,4 +52,4 @@ def test_clients_are_called_from_each_address_until_the_stop_and_are_not_forgott
             assert agents.call("nfsnotify", "monitor", parameters).code == 7
             assert place.run("ls /var/lib/nfs/notify/192.0.2.10/sm.bak").split() == [CLIENT]
             place.run("umount /var/lib/nfs")  # nothing keeps it busy
-            assert "is no address" in agents.call("nfsnotify", "start", {"source_host": "../x"}).reason
+            assert "is not an IP address" in agents.call("nfsnotify", "start", {"source_host": "../x"}).reason

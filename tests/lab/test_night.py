@@ -176,7 +176,7 @@ def expectations(text: str) -> dict[str, list[tuple[str, str, list[str]]]]:
 def night() -> Iterator[Night]:
     reason = available()
     if reason:
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     names = ["node1", "node2", "node3"]
     with Lab.create(names, kind=TwoCables) as lab:
         lab.write_cluster_files(ha_cf(names, extra="bcast eth1\n"), KEYS)

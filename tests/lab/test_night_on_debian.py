@@ -54,7 +54,7 @@ def tells(site: Site, pattern: str, command: str = "crm cluster health", on: str
 
 
 def is_served(site: Site, service: str, node: str = "node") -> None:
-    tells(site, f" {service} runs on {node}.*; it was well at", "crm status services")
+    tells(site, f" {service} runs on {node}.*; last confirmed healthy at", "crm status services")
     site.settle()
 
 
@@ -79,16 +79,18 @@ def test_faults_of_a_web_server(site: Site) -> None:
 
     # Started by hand on a second node.
     site.do("systemctl start apache2", "node2")
-    tells(site, r"^wrong  apache runs on node2 without the cluster, beside .* on node1.*Stop that copy by hand")
+    tells(site, r"^wrong  apache is running on node2 outside cluster control, .* on node1.*Stop that copy by hand")
     site.do("test ! -e /run/systemd/system/apache2.service.d; systemctl stop apache2", "node2")  # told, not touched
-    assert "without the cluster" not in site.ask("crm cluster health")
+    assert "outside cluster control" not in site.ask("crm cluster health")
 
     # Its unit is enabled, and the node boots.
     site.do("systemctl enable apache2", "node2")
     advice = tells(site, r"node2.*(systemctl disable [\w.]+)")[1]
     site.do("systemctl stop heartbeat; systemctl start apache2; systemctl start heartbeat", "node2")
     tells(
-        site, r"apache found running on node2 .*it is enabled in systemd.* as well as on node1", "crm history incidents"
+        site,
+        r"apache found running on node2 .*the unit is enabled in systemd.* as well as on node1",
+        "crm history incidents",
     )
     site.do(advice, "node2")
     assert "systemctl disable" not in site.ask("crm cluster health")
@@ -105,7 +107,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
 
     # The controller is killed, as for memory.
     site.do("kill -KILL $(cat /run/pacekeeper/crmd.lock)", "node2")
-    tells(site, r"crmd on node2 ended .*\(signal KILL\).*'dmesg'")
+    tells(site, r"crmd on node2 exited unexpectedly .*\(signal KILL\).*'dmesg'")
 
     # ha.cf is edited on one node.
     site.do("sed -i 's/^deadtime .*/deadtime 30/' /etc/ha.d/ha.cf", "node2")
@@ -132,7 +134,7 @@ def test_faults_of_a_database(site: Site) -> None:
         site.do(f"{line}; pkill -KILL -x postgres", site.wait_running("db"))
 
     def cleanup_advice(reason: str = "") -> str:
-        tells(site, rf"^wrong  db runs nowhere.*{reason}.*crm resource (cleanup|failures) db")
+        tells(site, rf"^wrong  db is not running.*{reason}.*crm resource (cleanup|failures) db")
         return tells(site, r"crm resource cleanup \w+", "crm resource failures db")[0]
 
     def mended(line: str, advice: str) -> None:

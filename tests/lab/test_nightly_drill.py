@@ -62,7 +62,7 @@ def test_the_next_dc_tells_once_which_change_made_an_answer_worse(make_cluster: 
         return [run for name in cluster.names for run in told(cluster, name) if run.get("task") == "drill"]
 
     lab.wait_for("it is told", lambda: len(alerts()) > before)
-    (alert,) = [each for each in alerts() if "cause" in each["desc"]]
+    (alert,) = [each for each in alerts() if "; cause: " in each["desc"]]
     assert (alert["kind"], alert["node"]) == ("node", home)
     assert alert["desc"].startswith(f"a risk: the loss of {home} would leave four down")
     assert f"on {others[1]} (new: tied)" in alert["desc"]
@@ -73,8 +73,8 @@ def test_the_next_dc_tells_once_which_change_made_an_answer_worse(make_cluster: 
         window = browser.window(chromium.DESK)
         window.open(f"https://{old}:{PORT}")
         log_in(window)
-        window.click("What if")
-        window.click("Every loss")
+        window.click("Simulator")
+        window.click("Failure drill")
         window.wait_for("(new: tied)")
         assert window.says("answered")
         window.picture(tmp_path / "desk.png")

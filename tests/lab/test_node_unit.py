@@ -220,9 +220,9 @@ def test_a_stop_has_its_time_while_the_machine_stays_on_and_ends_before_systemd_
                 stdin="[Service]\nTimeoutStopSec=20s\n")  # fmt: skip
     hold_stop(site)
     site.do("systemctl daemon-reload; systemctl --no-block stop pacemaker")
-    site.says("journalctl -u heartbeat | grep -E 'stopping for (2[5-9]|[3-9].) s'", "one still runs here")
+    site.says("journalctl -u heartbeat | grep -E 'stopping for (2[5-9]|[3-9].) s'", "one still running on this node")
     assert [shown(site, "SubState", unit) for unit in ("heartbeat", "pacemaker")] == ["stop", "stop-post"]
     site.power_off("node1")
     log = site["node1"].file("/var/log/pacekeeper/ha-log").read_text()
-    assert "The machine goes down before the resources have moved away" in log
-    assert "the machine goes down, and not all resources are stopped" in log
+    assert "The machine is shutting down before its resources have moved away" in log
+    assert "the machine is shutting down, and some resources have not stopped" in log

@@ -108,7 +108,7 @@ class Doors:
         (service,) = (each for each in found["services"] if each["name"] == "service")
         assert (service["state"], health.returncode) == (state, code), health.stdout
         texts = [each["text"] for each in found["findings"]]
-        assert service["is_served"] or state == "off" or "every resource that should run does" not in texts
+        assert service["is_served"] or state == "off" or "all enabled resources are running" not in texts
         assert state == "unknown" or service["is_served"] == self.is_served()
         is_missed = state in ("changing", "waits", "down")
         assert not is_missed or words in self.node.run(["crm_mon", "-1", "--include=unserved"]).stdout
@@ -127,7 +127,7 @@ def _version(line: list[str]) -> list[int]:
 @pytest.fixture
 def doors() -> Iterator[Doors]:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(NAMES) as lab:
         lab.write_cluster_files(ha_cf(NAMES), KEYS)
         lab.write_cib(cib(lab, fencing=True, first="node1").replace('"0" timeout="10s"', '"0" timeout="600s"'))
@@ -148,19 +148,19 @@ def test_no_door_contradicts_another_or_a_client(doors: Doors) -> None:
         node.run(["sh", "-c", "cat >/etc/tell; chmod 755 /etc/tell"], stdin=TELL)
     configure(lab, f"alert log /etc/tell meta services=only to {lab.directory}/told\n")
     doors.open_console()
-    agree("runs", "service runs on node1; it was well at", code=0)
+    agree("runs", "service runs on node1; last confirmed healthy at", code=0)
     doors.assert_healthy()
 
     fault("two.start", "held")
     lab["node1"].run(["rm", "/run/Logged-two"])
-    agree("changing", "service is down, and is being", code=1)
+    agree("changing", "service is down and is being", code=1)
     fault("two.start")
-    agree("troubled", "monitor of two failed on node1: it does not run", code=0)
+    agree("troubled", "monitor of two failed on node1: not running", code=0)
 
     lab.fencing_refused = "the switch has no power"
     lab.power_cut("node1")
-    agree("waits", "waits for the fencing of node1", code=1)
-    assert re.search(r"node1 lost \(no answer on any link\).*still away", doors.crm("history", "incidents")[1])
+    agree("waits", "is waiting for the fencing of node1", code=1)
+    assert re.search(r"node1 lost \(no heartbeat on any link\).*still down", doors.crm("history", "incidents")[1])
     lab.fencing_refused = ""
     agree("runs", "service runs on node", code=1)
     lab.start(["node1"])
@@ -170,19 +170,19 @@ def test_no_door_contradicts_another_or_a_client(doors: Doors) -> None:
     agree("off", "service is stopped on request", code=0)
     fault("two.start", "1")
     code, told = doors.crm("-w", "resource", "start", "service")
-    assert (code, told.count("told to fail") > 3, "service is down, and needs somebody" in told) == (1, True, True), (
+    assert (code, told.count("told to fail") > 3, "service is down and needs attention" in told) == (1, True, True), (
         told
     )
-    agree("down", "service is down, and needs somebody", code=1)
+    agree("down", "service is down and needs attention", code=1)
     assert re.search(r"failed.*: tried to start two on node\d: .*; the plan was: ", transitions(lab))
     fault("two.start")
     code, told = doors.crm("-w", "resource", "cleanup", "two")
     assert (code, "service runs on node1" in told) == (0, True), told
     doors.crm("-w", "configure", "property", "maintenance-mode=true")
-    agree("unknown", "service may run or not", code=0)
+    agree("unknown", "service is in an unknown state", code=0)
 
     told = doors.crm("history", "incidents", "service")[1]
-    assert re.search(r"monitor of two failed on node1 \(it does not run\); service on node1 after .*, away for", told)
+    assert re.search(r"monitor of two failed on node1 \(not running\); service on node1 after .*, downtime", told)
     assert re.search(r"node1 lost .*; attempt to fence node1 failed .*; fenced after .*service.* on node\d after", told)
     assert "attempt to start two on node2 failed (told to fail by" in told, told
     assert told.count("node1 lost") == 1
@@ -219,9 +219,10 @@ def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
         node.run(["mkdir", "-p", "/srv/data"])
     configure(
         lab,
-        "primitive vip ocf:pacekeeper:IPaddr2 ip=172.16.20.200 cidr_netmask=16\n"
-        "primitive data ocf:pacekeeper:Filesystem device=small directory=/srv/data fstype=tmpfs options=size=1m\n"
-        "primitive mail ocf:pacekeeper:Dummy state=/run/mail\n"
+        "primitive vip ocf:pacekeeper:IPaddr2 ip=172.16.20.200 cidr_netmask=16 op monitor interval=10s\n"
+        "primitive data ocf:pacekeeper:Filesystem device=small directory=/srv/data fstype=tmpfs options=size=1m "
+        "op monitor interval=10s\n"
+        "primitive mail ocf:pacekeeper:Dummy state=/run/mail op monitor interval=10s\n"
         "group site data vip mail\nlocation there site 100: node1\n",
     )
     doors.node.run(["crm_resource", "--wait"])
@@ -233,10 +234,10 @@ def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
     lab["node1"].run(["sh", "-c", "cat /dev/zero >/srv/data/filler"], check=False)
     lab["node2"].run(["sh", "-c", "sed 's/^.* node1 /192.0.2.9 node1 /' /etc/hosts >/run/h && cat /run/h >/etc/hosts"])
     health_has(
-        r"^wrong  172.16.20.200 of vip on node1 is used by another machine too \(..:..:",
-        r"^wrong  mail runs on node2 without the cluster, beside the cluster's own on node1",
+        r"^wrong  the virtual IP 172.16.20.200 of vip on node1 is also used by another machine \(..:..:",
+        r"^wrong  mail is running on node2 outside cluster control, in addition to the cluster's instance on node1",
         r"^wrong  /srv/data of data on node1 is full",
-        r"^risk   on node2 the name node1 leads to 192.0.2.9",
+        r"^risk   on node2, the name node1 resolves to 192.0.2.9",
     )
     assert lab["node2"].run(["test", "-e", "/run/mail"], check=False).returncode == 0, "it is told, and no more"
     lab["node2"].run(["rm", "/run/mail"])
@@ -245,8 +246,11 @@ def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
     lab.wait_for("a node is fenced", lambda: bool(lab.fencings))
     lab.heal()
     assert lab.fencings[0][2] != HERE
-    health_has(r"was fenced.*: node2 did not hear node1")
-    lab.wait_for("it is history", lambda: "lost (node2 did not hear node1)" in doors.crm("history", "incidents")[1])
+    health_has(r"was fenced.*: node2 received no heartbeats from node1")
+    lab.wait_for(
+        "it is history",
+        lambda: "lost (node2 received no heartbeats from node1)" in doors.crm("history", "incidents")[1],
+    )
 
 
 def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
@@ -256,24 +260,24 @@ def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
         return lab[name].file("/var/log/ha-log").read_text()
 
     assert crm("cluster", "run", "uname -n") == (0, "node1: node1\nnode2: node2\nnode3: node3\n")
-    assert re.search(r"root.*node3.* runs here: sh -c 'uname -n'", log("node1"))
+    assert re.search(r"running a remote command for .*root.*node3.*: sh -c 'uname -n'", log("node1"))
     assert re.search(r"root.*node1.*uname -n", log("node3"))
     code, told = crm("cluster", "run", "head -c 3000000 /dev/zero | tr '\\0' x; echo no >&2; exit 3", "node2")
     assert (code, told.count("x") >= 3_000_000, "node2: no" in told) == (1, True, True)
 
     assert crm("resource", "secret", "three", "set", "password", "swordfish")[0] == 0
-    assert crm("resource", "secret", "three", "check", "password") == (0, "node1: the same\nnode2: the same\n")
+    assert crm("resource", "secret", "three", "check", "password") == (0, "node1: identical\nnode2: identical\n")
     assert not any("swordfish" in log(name) for name in NAMES)
 
     doors.node.run(["tee", "/etc/notes"], stdin="one\n")
     code, told = crm("cluster", "diff", "/etc/notes")
-    assert (code, "/etc/notes is not the same on node1, node2" in told) == (1, True), told
+    assert (code, "/etc/notes differs on node1, node2" in told) == (1, True), told
     assert crm("cluster", "copy", "/etc/notes")[0] == crm("cluster", "diff", "/etc/notes")[0] == 0
 
     lab["node1"].run(["sh", "-c", "echo 'remote-commands off' >>/etc/ha.d/ha.cf && heartbeat reload"])
     code, told = crm("cluster", "diff", "/etc/notes")
     assert (code, "ha.cf has 'remote-commands off'" in told) == (1, True), told
-    assert "/etc/notes could not be looked at on node1" in told
+    assert "/etc/notes could not be read on node1" in told
     assert crm("resource", "secret", "three", "set", "password", "marlin")[0] == 1
     assert lab["node1"].run(["crm", "cluster", "run", "true", "node2"], check=False).returncode == 1
 

@@ -122,7 +122,7 @@ def test_a_moved_resource_stays_without_a_constraint_if_it_can_and_classic_comma
     assert "cli-prefer" not in node.run(["crm", "configure", "show"]).stdout
     assert there in node.run(["crm", "resource", "locate", "three"]).stdout
     said = node.run(["crm", "resource", "move", "service", "node2"]).stderr
-    assert "the constraint stays, since it would not stay there without" in said
+    assert "the constraint was kept, because the resource would move again without it" in said
     assert "cli-prefer-service" in node.run(["crm", "configure", "show"]).stdout
     node.run(["crm", "-w", "resource", "clear", "service"])
     assert "node1" in node.run(["crm", "resource", "locate", "one"]).stdout

@@ -34,7 +34,7 @@ SECRET = "/var/lib/pacekeeper/secrets/page/fake"
 @pytest.fixture(scope="module")
 def node() -> Iterator[Node]:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     names = ["node1", "node2"]
     with Lab.create(names) as lab:
         lab.write_cluster_files(ha_cf(names, initdead=60).replace("deadtime 1\n", "deadtime 15\n"), KEYS)
@@ -75,7 +75,7 @@ def test_a_restart_on_one_node_leaves_the_others_alone(node: Node) -> None:
 
 
 def test_the_controller_gives_a_dry_run_the_real_verdict(node: Node) -> None:
-    assert "would go on with" in said(node, "crm --dry-run cluster timing set 20 2>&1")
+    assert "would use" in said(node, "crm --dry-run cluster timing set 20 2>&1")
     acls = "role mover read cib write type:constraints\nacl_target member mover\nproperty enable-acl=true\n"
     node.run(["crm", "configure"], stdin=acls)
     try:

@@ -101,7 +101,7 @@ def test_everyday_commands_work(name: str, engine: Engine, tmp_path: Path) -> No
     if not Path(f"/var/lib/dpkg/info/{name}.list").exists() or shutil.which("crm_mon", path="/usr/sbin") is None:
         pytest.skip(f"needs Debian's {name}")
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     commands = list(listed(name))
     known = [command for command in commands if any(each.startswith(FAILS) for each in command.expected)]
     assert len(known) <= (1 - WORKING) * len(commands)

@@ -73,7 +73,7 @@ def test_it_fails_below_the_least_value_and_where_the_cluster_is_not_told(networ
     assert failed == (1, "net is 100, less than failure_score (200)")
     (network.place.path / "refuse").touch()
     said(network)
-    assert ping(network, "monitor", **hosts).reason.startswith("net = 100 can't be told to the cluster: ")
+    assert ping(network, "monitor", **hosts).reason.startswith("cannot set node attribute net to 100: ")
     assert ping(network, "stop", **hosts).code == 0
     (network.place.path / "refuse").unlink()
 
@@ -85,7 +85,7 @@ def test_requests_leave_by_the_interface_or_address_that_is_named(network: WarmA
         return said(network)[0].split()[3]
 
     assert [value("-I lo"), value("-q -I eth0"), value("-S 127.0.0.1"), value("-I::1")] == ["200", "0", "200", "200"]
-    assert ping(network, "start", host_list="127.0.0.1", options="-I eth7").reason.startswith("no ICMP can be sent by")
+    assert ping(network, "start", host_list="127.0.0.1", options="-I eth7").reason.startswith("cannot send ICMP from")
 
 
 def test_a_probe_and_a_stop_ask_nobody_whatever_the_parameters_are(network: WarmAgents) -> None:

@@ -80,7 +80,7 @@ class Pair:
 @contextmanager
 def pair(agent: Path) -> Iterator[Pair]:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     agent.write_text(AGENT)
     with Lab.create(NAMES) as lab:
         lab.write_cluster_files(ha_cf(NAMES, initdead=10).replace("deadtime 1\n", "deadtime 10\n"), KEYS)
@@ -186,4 +186,4 @@ def test_the_tools_answer_agents_as_those_expect_it(tmp_path: Path) -> None:
         ):  # fmt: skip
             assert nodes.do("node1", line) == answer, line
         nodes.lab["node2"].stop()
-        assert "forced; on the disks of 1 node(s)" in nodes.do("node1", "cibadmin --force -B 2>&1")
+        assert "the forced change is stored on only 1 node(s)" in nodes.do("node1", "cibadmin --force -B 2>&1")

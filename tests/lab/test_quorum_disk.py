@@ -30,11 +30,11 @@ def test_an_arbiter_or_an_address_takes_the_place_of_its_vote() -> None:
         address = site[THIRD].address
         preview = site.do(PREVIEW, stdin=CLUSTER.format(router=address))
 
-        line, reload = quoted(preview, "without an arbiter")
+        line, reload = quoted(preview, "if you have no arbiter")
         site.everywhere(f"echo {line} >>/etc/ha.d/ha.cf; {reload}", NODES)
         site.says("heartbeat status", f"ping {address}: answers")
 
-        steps = quoted(preview.replace("NAME", THIRD).replace("ADDRESS", address), "for the vote")
+        steps = quoted(preview.replace("NAME", THIRD).replace("ADDRESS", address), "replace the quorum disk's vote")
         copy, enable, line, restart = steps
         site.do(copy)
         site.do(f"pacekeeper {enable}", THIRD)  # Debian's heartbeat has the name there

@@ -32,7 +32,7 @@ def test_a_shadow_copy_is_played_with_the_times_of_the_cluster(make_cluster: Clu
     plan = "cib new plan\nresource start slow\nconfigure set slow.start.timeout 1s\n"
     node.run(["crm", "-F"], stdin=plan)
     told = node.run(["crm", "-c", "plan", "cluster", "drill", "--seed", "0"], check=False, timeout=90)
-    assert "the start of slow runs out of time always" in told.stdout
+    assert "the start of slow times out always" in told.stdout
     assert told.returncode == 1
     assert node.run(["cibadmin", "--query"]).stdout == before
     assert not cluster.lab.fencings

@@ -16,7 +16,7 @@ NEW, OLD = "node1", "node2"
 @pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:7])
 def test_a_node_that_went_back_to_a_release_leaves_the_remote_service_alone(commit, tmp_path):
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     try:
         commands = released.make(tmp_path, commit)
     except released.NotInHistory as error:
@@ -40,7 +40,7 @@ def goes_back(site, commands):
 
     def is_led_by_the_new_one():
         said = lab[NEW].run(["crm", "cluster", "status"], check=False).stdout
-        return f"coordinator: {NEW}" in said and f"{OLD} is of a version without remote nodes" in said
+        return f"coordinator: {NEW}" in said and f"{OLD} runs a version that does not support remote nodes" in said
 
     lab[OLD].run(["heartbeat", "stop"])
     lab.power_cut(OLD)

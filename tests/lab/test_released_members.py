@@ -106,7 +106,7 @@ def told(mixed: Mixed) -> Iterator[None]:
 def mixed(released_commands: Path) -> Iterator[Mixed]:
     """Both nodes are on, and nothing is started."""
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(NAMES) as lab:
         lab[OLD].commands = released_commands
         lab.write_cluster_files(ha_cf(list(NAMES), initdead=2), KEYS)
@@ -171,7 +171,7 @@ def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed, commit: 
 @pytest.mark.long(seconds=60, watches=("crmd/member/election.py", "heartbeat/views/"))
 def test_many_nodes_elect_with_a_released_one_as_collector_and_as_voter(released_commands: Path) -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     names = ("a-old", "b", "c", "d", "e", "f", "g-old")
     with Lab.create(names) as lab:
         lab["a-old"].commands = lab["g-old"].commands = released_commands

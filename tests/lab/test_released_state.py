@@ -32,7 +32,7 @@ SECRET = "/var/lib/pacekeeper/secrets/{}/passwd"
 def lab() -> Iterator[Lab]:
     """Two nodes that are off."""
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1", "node2"]) as made:
         yield made
 

@@ -24,7 +24,7 @@ def said(node: Node, line: str, fails: int = 0) -> str:
 
 
 def is_open(node: Node) -> bool:
-    return "connect to port 9898" in said(node, "cat /var/log/ha-log")
+    return "listening for remote clients on port 9898" in said(node, "cat /var/log/ha-log")
 
 
 def test_a_machine_outside_the_cluster_works_with_it_as_far_as_its_user_may(make_cluster: ClusterMaker) -> None:

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.lab
 WAIT_S = 60
 START = "op start timeout=5s"
 """So long each member tries a machine that was fenced."""
-SHELL = ("remoted/", "crmd/daemon/machine_", "crmd/daemon/remote_node_stream.py")
+SHELL = ("remoted/", "crmd/daemon/remote_node_")
 CORES = ("crmd/member/remote_connections.py", "crmd/dc/remote/")
 KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 
@@ -86,7 +86,7 @@ class Site:
 @pytest.fixture
 def make_site() -> Iterator:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with ExitStack() as stack:
         made = []
 
@@ -113,7 +113,7 @@ def test_a_service_outlives_links_members_and_the_executor_until_its_machine_die
     assert site.story() == ["db7 start"]
 
     site.machine.node.kill_daemon("lrmd")
-    lab.wait_for("another executor", lambda: "is started again" in site.machine.log(), WAIT_S)
+    lab.wait_for("another executor", lambda: "[process.died" in site.machine.log(), WAIT_S)
     lab.cut("node3", "db7")
     site.placed(web="db7", db7=("node1", "node2"))
     assert (site.story(), site.fenced()) == (["db7 start"], [])
@@ -240,8 +240,10 @@ def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
     other.boot()
     other.start()
     site.configure(other.lines().replace(other.fingerprint, "0" * 64))
-    site.lab.wait_for("it is said", lambda: "another certificate than that of db8" in site.here("crm status"), WAIT_S)
-    assert "is the owner" not in other.log()
+    site.lab.wait_for(
+        "the error is shown", lambda: "certificate that does not belong to db8" in site.here("crm status"), WAIT_S
+    )
+    assert "now controls this remote node" not in other.log()
 
     site.here(f"crm node attribute db8 set certificate {other.fingerprint}")
     site.placed(db8=("node1", "node2"))

@@ -27,7 +27,7 @@ def settle(cluster: Mixed) -> None:
 
 def test_a_cluster_is_updated_node_by_node_under_faults_and_goes_back(released_commands: Path) -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(NAMES) as lab:
         today = lab["node1"].commands
         lab.write_cluster_files(ha_cf(NAMES), KEYS)

@@ -46,7 +46,7 @@ def edited_key_is_not_applied(node):
 @pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
 def test_routine_operations_cause_no_outage(engine):
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["n1", "n2", "n3", "n4"]) as lab:
         first, second, third, fourth = lab.nodes.values()
         lab.boot()

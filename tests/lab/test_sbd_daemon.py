@@ -43,7 +43,7 @@ def test_the_daemon_on_the_node_takes_the_message_for_its_reset() -> None:
     if not shutil.which("sbd") or not shutil.which("fence_sbd"):
         pytest.skip("sbd or fence-agents is missing")
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1", "node2"]) as lab:
         lab.boot()
         disk, node = lab.shared_disk(8), lab["node2"]

@@ -42,8 +42,8 @@ BROKEN = {
     "missing": "there is no unit missing.service on this node",
     "hidden": "the unit is masked",
     "fails": "the unit has failed (exit-code 3); its journal: Invalid command Lisssten",
-    "again": "a oneshot needs RemainAfterExit=yes",
-    "slow": "slow.service: start did not end in time",
+    "again": "For a oneshot service, set RemainAfterExit=yes",
+    "slow": "slow.service: start timed out",
 }
 
 

@@ -30,15 +30,15 @@ def test_a_start_that_takes_seconds_is_shown_while_it_lasts(make_cluster: Cluste
 
     held = start_five(cluster.lab)
     told = said("node1", "crm", "status")
-    assert "Under Way:" in told
+    assert "In Progress:" in told
     assert "starting five (" in told
-    assert "at most 1 min)" in told
+    assert "timeout 1 min)" in told
     assert 'pending="Starting"' in said("node2", "crm_mon", "--output-as=xml")
 
     held.unlink()
     said("node2", "crm_resource", "--wait")
     told = said("node1", "crm", "status")
-    assert "Under Way" not in told
+    assert "In Progress" not in told
     assert "Starting" not in told
     assert 'op-status="-1"' not in said("node1", "cibadmin", "-Q")
     assert len(starts(read(cluster.lab.journal), "five")) == 1

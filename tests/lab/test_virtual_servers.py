@@ -74,7 +74,7 @@ def test_clients_are_balanced_over_the_real_servers_that_work_by_the_node_that_h
         assert site.ask("pgrep --exact keepalived", "node1") == before
 
         site.do("kill -KILL $(cat /run/resource-agents/ipvs-web-servers.pid)", "node1")
-        site.says("crm_mon -1f", "has ended", on="node1")
+        site.says("crm_mon -1f", "has exited", on="node1")
         answers(site, "8001", "8002", by="node1")
 
         site.do("crm --wait resource move web node2", "node1")

@@ -103,7 +103,7 @@ def test_without_a_watchdog_a_stop_that_fails_is_told_and_nothing_is_rebooted(ma
     node.kill_daemon("heartbeat")
     cluster.lab.wait_for("the daemons ended", lambda: has_ended(node))
     assert node.is_on
-    assert "no watchdog is armed: two could not be stopped" in log(node)
+    assert "no watchdog is armed. Reboot it manually. Reason: two could not be stopped" in log(node)
     left = node.run(["find", "/run", "-name", "Logged-*"]).stdout.split()
     assert left == ["/run/Logged-two"]
 

@@ -139,7 +139,7 @@ def test_monitors_look_at_the_pages_that_they_are_told_to(site: Site) -> None:
     assert look(**{url: "http://localhost:8080/page.html", match: "it works"}) == (0, "")
     assert look(**{file: str(tests), name: "mine"}) == (0, "")
     assert look(**{url: "/page.html", match: "it sleeps"}).reason.endswith("has no line that matches 'it sleeps'")
-    assert look(**{url: "/gone", match: "."}) == (1, "http://127.0.0.1:8080/gone answers with status 404")
+    assert look(**{url: "/gone", match: "."}) == (1, "http://127.0.0.1:8080/gone returned HTTP status 404")
     assert look().code == 6
     assert look(**{file: str(tests), name: "other"}).code == 6
     assert site.do("stop", parameters) == [0]
@@ -169,7 +169,7 @@ def test_workers_without_their_master_do_not_outlive_a_stop_or_keep_the_port_fro
         master = site.pids()[0]
         site.agents.place.run(f"kill -STOP {' '.join(site.pids()[1:])}")
         site.agents.place.kill(master)
-        assert site.call("monitor", parameters) == (7, f"process {master} has ended")
+        assert site.call("monitor", parameters) == (7, f"process {master} has exited")
         assert site.pids()
         assert site.do(action, parameters) == [0]
         assert site.do("monitor", parameters) == [0 if action == "start" else 7]
