@@ -1,7 +1,4 @@
-"""IPaddr2 beside Debian's agent of the same name: the same situations, and the answer of each.
-
-Where the answers differ, the reason stands beside ours.
-"""
+"""Compare the exit codes of IPaddr2 with those of Debian's agent. Each case that differs states the reason."""
 
 import os
 from collections.abc import Iterator
@@ -109,7 +106,7 @@ def codes(here: Room, provider: str, steps: str, parameters: dict[str, str]) -> 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-def test_both_agents_in_the_same_situation(here: Room, provider: str, case: Case) -> None:
+def test_exit_codes_of_both_agents(here: Room, provider: str, case: Case) -> None:
     parameters = {"ip": "10.11.0.9", "nic": "eth0", "cidr_netmask": "24", "arp_count": "1", **dict(case.parameters)}
     seen = codes(here, provider, case.steps, {name: value for name, value in parameters.items() if value})
     if provider == "pacekeeper":
@@ -120,7 +117,7 @@ def test_both_agents_in_the_same_situation(here: Room, provider: str, case: Case
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
-def test_an_ipv6_address_may_be_one_that_is_only_to_be_reached(here: Room, provider: str) -> None:
+def test_ipv6_address_with_zero_preferred_lifetime_is_deprecated(here: Room, provider: str) -> None:
     parameters = {"ip": "fd00:11::9", "nic": "eth0", "cidr_netmask": "64", "preferred_lft": "0"}
     assert codes(here, provider, "start", parameters) == (0,)
     assert "fd00:11::9/64 scope global deprecated" in here.run("ip -6 address show dev eth0")

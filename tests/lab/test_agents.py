@@ -1,7 +1,6 @@
-"""Real agents under the real executor, in a network and mount namespace of their own: ours beside Debian's.
+"""Run the built-in agents and Debian's under a real executor, in private network and mount namespaces.
 
-Every test that names two providers runs the same life of a resource through both: what they have in common is what
-configurations rely on.
+Tests with two providers check the shared behaviour that configurations rely on.
 """
 
 import asyncio
@@ -100,7 +99,7 @@ async def codes(node: ExecutorProcess, agent: AgentName, actions: str, parameter
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
-def test_a_virtual_address_comes_and_goes(tmp_path: Path, provider: str) -> None:
+def test_virtual_ip_starts_and_stops(tmp_path: Path, provider: str) -> None:
     agent = AgentName("ocf", provider, "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -114,7 +113,7 @@ def test_a_virtual_address_comes_and_goes(tmp_path: Path, provider: str) -> None
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
-def test_interface_and_mask_come_from_the_route_when_they_are_not_given(tmp_path: Path, provider: str) -> None:
+def test_interface_and_netmask_default_to_those_of_the_route(tmp_path: Path, provider: str) -> None:
     agent = AgentName("ocf", provider, "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -127,7 +126,7 @@ def test_interface_and_mask_come_from_the_route_when_they_are_not_given(tmp_path
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
-def test_an_ipv6_address_is_there_when_the_start_is_done(tmp_path: Path, provider: str) -> None:
+def test_ipv6_address_is_usable_when_start_returns(tmp_path: Path, provider: str) -> None:
     agent = AgentName("ocf", provider, "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -141,7 +140,7 @@ def test_an_ipv6_address_is_there_when_the_start_is_done(tmp_path: Path, provide
     in_namespaces(tmp_path, body)
 
 
-def test_an_interface_may_be_called_by_any_of_its_names(tmp_path: Path) -> None:
+def test_alternative_interface_names_are_accepted(tmp_path: Path) -> None:
     agent = AgentName("ocf", "pacekeeper", "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -180,7 +179,7 @@ watcher.kill()
 """
 
 
-def test_the_other_addresses_of_a_network_do_not_miss_the_first_one(tmp_path: Path) -> None:
+def test_stopping_the_primary_address_keeps_secondary_addresses_and_routes(tmp_path: Path) -> None:
     agent = AgentName("ocf", "pacekeeper", "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -211,7 +210,7 @@ def test_the_other_addresses_of_a_network_do_not_miss_the_first_one(tmp_path: Pa
     in_namespaces(tmp_path, body)
 
 
-def test_addresses_that_are_stopped_at_once_take_nobody_with_them(tmp_path: Path) -> None:
+def test_concurrent_stops_keep_other_addresses(tmp_path: Path) -> None:
     agent = AgentName("ocf", "pacekeeper", "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -239,7 +238,7 @@ with open({heard!r}, "w") as heard:
 """
 
 
-def test_the_neighbours_hear_of_our_address_before_the_start_is_done_and_several_times_more(tmp_path: Path) -> None:
+def test_gratuitous_arp_is_sent_during_start_and_repeated(tmp_path: Path) -> None:
     async def body(node: ExecutorProcess) -> None:
         heard = tmp_path / "heard"
         with process_inside(node, sys.executable, "-c", CAPTURE.format(heard=str(heard))):
@@ -269,7 +268,9 @@ with open({heard!r}, "w") as heard:
 
 
 @pytest.mark.parametrize(("forwarding", "flags"), [("0", "20000000"), ("1", "a0000000")])
-def test_a_router_says_that_it_is_one_when_it_announces_an_address(tmp_path: Path, forwarding: str, flags: str) -> None:
+def test_neighbour_advertisement_has_the_router_flag_if_forwarding_is_on(
+    tmp_path: Path, forwarding: str, flags: str
+) -> None:
     async def body(node: ExecutorProcess) -> None:
         heard = tmp_path / "heard"
         inside(node, f"sysctl -q net.ipv6.conf.eth0.forwarding={forwarding}")
@@ -281,7 +282,7 @@ def test_a_router_says_that_it_is_one_when_it_announces_an_address(tmp_path: Pat
     in_namespaces(tmp_path, body)
 
 
-def test_what_stands_in_the_way_of_an_address_is_the_exit_reason(tmp_path: Path) -> None:
+def test_virtual_ip_failures_have_an_exit_reason(tmp_path: Path) -> None:
     agent = AgentName("ocf", "pacekeeper", "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -303,7 +304,7 @@ def test_what_stands_in_the_way_of_an_address_is_the_exit_reason(tmp_path: Path)
     in_namespaces(tmp_path, body)
 
 
-def test_an_address_that_somebody_else_on_the_link_has_is_found_when_that_is_asked_for(tmp_path: Path) -> None:
+def test_run_arping_detects_a_duplicate_address(tmp_path: Path) -> None:
     agent = AgentName("ocf", "pacekeeper", "IPaddr2")
 
     async def body(node: ExecutorProcess) -> None:
@@ -352,7 +353,7 @@ def test_an_image_file_is_mounted_and_unmounted(tmp_path: Path, image: Path, pro
 
 @pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize(("fstype", "options"), [("tmpfs", "size=1m"), ("none", "bind")])
-def test_tmpfs_and_bind_mounts_work_too(tmp_path: Path, provider: str, fstype: str, options: str) -> None:
+def test_tmpfs_and_bind_mounts_start_and_stop(tmp_path: Path, provider: str, fstype: str, options: str) -> None:
     agent = AgentName("ocf", provider, "Filesystem")
 
     async def body(node: ExecutorProcess) -> None:
@@ -366,7 +367,7 @@ def test_tmpfs_and_bind_mounts_work_too(tmp_path: Path, provider: str, fstype: s
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
-def test_a_dummy_remembers_where_the_agents_of_this_node_keep_their_state(tmp_path: Path, provider: str) -> None:
+def test_dummy_stores_its_state_in_the_agent_state_directory(tmp_path: Path, provider: str) -> None:
     agent = AgentName("ocf", provider, "Dummy")
 
     async def body(node: ExecutorProcess) -> None:

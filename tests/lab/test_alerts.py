@@ -1,4 +1,4 @@
-"""What happens in a real cluster is told once by each node that has to, by real programs."""
+"""Alert agents run once for each event in a real cluster, on the correct node."""
 
 import json
 from collections.abc import Iterator
@@ -32,7 +32,7 @@ def of(cluster: TestCluster, node: str, kind: str) -> list[dict[str, str]]:
     return [run for run in told(cluster, node) if run["kind"] == kind]
 
 
-def test_each_event_is_told_once_with_its_variables(make_cluster: ClusterMaker) -> None:
+def test_each_event_triggers_one_alert_with_the_expected_variables(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab, node2 = cluster.lab, cluster.lab["node2"]
     for name in cluster.names:

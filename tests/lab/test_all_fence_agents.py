@@ -1,4 +1,4 @@
-"""Every fence agent that is installed describes itself, and what is planned with it is what its description allows."""
+"""For every installed fence agent, the planned fencing steps match the agent's meta-data."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def plan(registry: DeviceRegistry, action: FenceAction, usable: list[Device], *,
     return ", ".join(f"{step.action} {step.device.id}" for step in ways[0]) if ways else ""
 
 
-def test_what_is_planned_with_each_agent_is_what_it_can_do(described: dict[str, str]) -> None:
+def test_fencing_plans_match_each_agents_metadata(described: dict[str, str]) -> None:
     problems: list[str] = []
     for kind, text in described.items():
         device, power = Device("a", kind, {}), Device("power", "fence_apc", {})
@@ -90,7 +90,7 @@ def test_what_is_planned_with_each_agent_is_what_it_can_do(described: dict[str, 
     assert problems == []
 
 
-def test_a_node_that_is_up_gets_back_what_agents_took_and_only_there_where_they_say_so(
+def test_unfencing_runs_from_another_node_unless_the_agent_requires_the_target(
     described: dict[str, str],
 ) -> None:
     for kind in TAKES_MORE_THAN_POWER & set(described):

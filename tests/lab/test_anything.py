@@ -1,4 +1,4 @@
-"""The agent `anything` with real processes, in a pid namespace of their own."""
+"""Test the `anything` agent with real processes, in a private PID namespace."""
 
 import os
 from collections.abc import Iterator
@@ -40,7 +40,7 @@ def processes(here: WarmAgents, name: str) -> list[str]:
     return here.place.run(f"ps -C {name} -o pid=,stat= | awk '$2 !~ /^Z/ {{print $1}}'").split()
 
 
-def test_a_whole_life(here: WarmAgents) -> None:
+def test_start_monitor_and_stop(here: WarmAgents) -> None:
     log = here.place.path / "logs/out"
     text = 'echo "$@ $(id -un) $PWD $HOME ${OCF_RESKEY_binfile-clean}"; exec sleep 1000'
     parameters = service(
@@ -58,7 +58,7 @@ def test_a_whole_life(here: WarmAgents) -> None:
     assert not (here.place.path / "pid").exists()
 
 
-def test_another_process_with_the_same_pid_is_not_taken_for_the_service(here: WarmAgents) -> None:
+def test_reused_pid_is_not_mistaken_for_the_service(here: WarmAgents) -> None:
     # not even one of the same program
     parameters = service(here) | {"binfile": "/bin/sleep", "cmdline_options": "1000"}
     assert codes(here, "start", parameters) == [0]
@@ -75,7 +75,7 @@ def test_another_process_with_the_same_pid_is_not_taken_for_the_service(here: Wa
     assert processes(here, "sleep") == before
 
 
-def test_a_stop_finds_the_service_whatever_the_parameters_say_by_then(here: WarmAgents) -> None:
+def test_stop_finds_the_service_after_its_parameters_change(here: WarmAgents) -> None:
     before = len(processes(here, "sleep"))
     for wrong in ({}, {"binfile": "no/path", "pidfile": "/nowhere/pid", "stop_timeout": "soon", "user": "nobody-here"}):
         assert codes(here, "start", service(here)) == [0]
@@ -84,7 +84,7 @@ def test_a_stop_finds_the_service_whatever_the_parameters_say_by_then(here: Warm
         assert len(processes(here, "sleep")) == before
 
 
-def test_a_service_that_does_not_listen_is_killed_with_its_children(here: WarmAgents) -> None:
+def test_service_that_ignores_sigterm_is_killed_with_its_children(here: WarmAgents) -> None:
     parameters = service(here, "trap '' TERM; sleep 1000 & while :; do wait; done", stop_timeout="1")
     before = len(processes(here, "sleep"))
     assert codes(here, "start", parameters) == [0]
@@ -93,7 +93,7 @@ def test_a_service_that_does_not_listen_is_killed_with_its_children(here: WarmAg
     assert (len(processes(here, "sleep")), processes(here, "service")) == (before, [])
 
 
-def test_what_a_dead_service_has_left_is_ended_before_the_next_start(here: WarmAgents) -> None:
+def test_start_kills_the_children_of_a_dead_service(here: WarmAgents) -> None:
     parameters = service(here, "sleep 1000 & wait")
     before = len(processes(here, "sleep"))
     assert codes(here, "start", parameters) == [0]
@@ -104,7 +104,7 @@ def test_what_a_dead_service_has_left_is_ended_before_the_next_start(here: WarmA
     assert len(processes(here, "sleep")) == before
 
 
-def test_the_hook_decides_whether_the_service_works(here: WarmAgents) -> None:
+def test_monitor_hook_determines_the_monitor_result(here: WarmAgents) -> None:
     works = here.place.path / "works"
     hook = f"test -e {works} || {{ echo it is asleep >&2; exit 3; }}"
     parameters = service(here, f"sleep 1; touch {works}; exec sleep 1000", monitor_hook=hook)
@@ -125,7 +125,7 @@ def test_the_hook_decides_whether_the_service_works(here: WarmAgents) -> None:
         ({"binfile": "/bin/false"}, 1, "/bin/false exited immediately with code 1"),
     ],
 )
-def test_what_can_not_run_is_refused_with_its_reason(
+def test_start_with_invalid_parameters_fails_with_a_reason(
     here: WarmAgents, wrong: dict[str, str], code: int, reason: str
 ) -> None:
     parameters = service(here) | wrong

@@ -1,4 +1,4 @@
-"""Two real nodes that lose each other, with an arbiter, then with an address of `ping`: the right one is fenced."""
+"""In a partitioned two-node cluster, the arbiter or a ping address determines which node is fenced."""
 
 import pytest
 
@@ -8,7 +8,7 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.mark.long(seconds=55, watches=("heartbeat/arbiter", "heartbeat/quorum/votes.py"))
-def test_an_arbiter_and_an_address_decide_who_goes_on(make_cluster: ClusterMaker) -> None:
+def test_arbiter_and_ping_address_choose_the_surviving_node(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab = cluster.lab
     third, router = lab.add_node("third"), lab.add_node("router")

@@ -1,4 +1,4 @@
-"""Two clusters and an arbitrator, with Debian's booth: a service runs at the site that has the ticket."""
+"""Two clusters and a booth arbitrator run a service at the site that holds the ticket."""
 
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A bundle with Debian's Docker, whose engine needs a kernel of its own: on an emulated machine."""
+"""Test a bundle with Debian's Docker. An emulated machine is used because Docker needs its own kernel."""
 
 import pytest
 
@@ -28,7 +28,7 @@ def prepare(site: Site) -> None:
     site["node1"].file("/var/tmp/image.tar").write_bytes(containers.busybox({AGENT[1:]: INSIDE}))
 
 
-def test_an_agent_runs_as_its_container_does_which_is_replaced_and_stopped() -> None:
+def test_docker_bundle_starts_recovers_and_stops() -> None:
     with emulated(1, before=prepare) as site:
         site.wait_online("node1")
         site.do(f"systemctl start docker; docker import /var/tmp/image.tar {containers.IMAGE}", "node1")

@@ -1,4 +1,4 @@
-"""The wizard for bundles as its page has it: the container serves at its address, on one node and then on the other."""
+"""Follow the bundle wizard's instructions, and check that the container fails over with its address."""
 
 import pytest
 
@@ -18,7 +18,7 @@ def follow(site: TestCluster, told: Page) -> None:
     assert "WARNING" not in said, said
 
 
-def test_bundle(make_cluster: ClusterMaker) -> None:
+def test_wizard_creates_a_bundle_that_fails_over(make_cluster: ClusterMaker) -> None:
     containers.require_podman()
     site = make_cluster(2)
     for node in site.lab.nodes.values():

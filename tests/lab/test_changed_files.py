@@ -1,4 +1,4 @@
-"""Keys, nodes and addresses change on all members of a busy cluster, from one place, while everything goes on."""
+"""Rotate keys and add nodes in a busy cluster without interrupting it."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def view(node: Node) -> tuple[str, str]:
 
 @pytest.mark.timeout(600)
 @pytest.mark.long(seconds=40, watches=("heartbeat/",))
-def test_keys_and_nodes_change_under_a_busy_cluster(make_cluster: ClusterMaker) -> None:
+def test_key_rotation_and_node_addition_in_a_busy_cluster(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(3, fencing=False, start=False)
     lab, names = cluster.lab, cluster.names
     first, second, third = lab.nodes.values()

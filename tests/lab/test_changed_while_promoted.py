@@ -1,4 +1,4 @@
-"""A restart for other parameters is finished, though the demote changes a score and so ends the transition."""
+"""A restart after a parameter change completes, although the demote changes a score and aborts the transition."""
 
 import pytest
 

@@ -1,7 +1,6 @@
-"""Random faults on real processes; whatever happened, afterwards all is as it should be.
+"""Inject random faults into a real cluster and check that it recovers.
 
-A seed is printed. The same faults again: PACEKEEPER_CHAOS_SEED=7 .venv/bin/pytest tests/lab/test_chaos.py
-For longer: PACEKEEPER_CHAOS_ROUNDS=20.
+The test prints its seed. Set PACEKEEPER_CHAOS_SEED to repeat a run, and PACEKEEPER_CHAOS_ROUNDS for a longer one.
 """
 
 import os
@@ -31,7 +30,7 @@ ROUNDS = int(os.environ.get("PACEKEEPER_CHAOS_ROUNDS", "1"))
     ids=["two-fenced", "three-fenced", "two-unfenced"],
 )
 @pytest.mark.both_engines(seconds=35)
-def test_after_random_faults_one_dc_runs_everything_once(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
+def test_cluster_converges_after_random_faults(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
     seed = int(os.environ.get("PACEKEEPER_CHAOS_SEED", "0")) or first_seed("the chaos")
     cluster = make_cluster(count, fencing=fencing)
     chaos = Chaos(cluster.lab, random.Random(seed), RESOURCES, fencing=fencing)

@@ -1,7 +1,7 @@
-"""The wizards for clouds with Debian's agents and the clouds' own libraries, against a played cloud.
+"""Test the cloud wizards with Debian's agents and the vendors' SDKs against a mock cloud.
 
-These agents ask the metadata address and the clouds' interfaces at nearly every call. They run on lab nodes only, whose
-network has no way out, and where the played cloud has that address and those names.
+These agents contact the metadata service and the cloud API on almost every call. They run only on lab nodes, whose
+network is isolated and where the mock owns those addresses and host names.
 """
 
 import json
@@ -106,7 +106,7 @@ def survives(site: CloudSite, address: str, actions: list[str]) -> None:
     site.assert_nothing_failed()
 
 
-def test_amazon() -> None:
+def test_aws_fencing_and_failover() -> None:
     with cloud("awscli", "curl") as site:
         follow(site, page("aws-fencing"))
         site.add_shop()
@@ -114,7 +114,7 @@ def test_amazon() -> None:
         survives(site, OVERLAY, ["off", "on"])
 
 
-def test_google() -> None:
+def test_gcp_fencing_and_failover() -> None:
     with cloud("python3-pyroute2", "python3-google-auth-httplib2", has_subnet=False) as site:
         follow(site, page("gcp-fencing"))
         site.add_shop()
@@ -122,7 +122,7 @@ def test_google() -> None:
         survives(site, OVERLAY, ["reboot"])
 
 
-def test_microsoft() -> None:
+def test_azure_fencing_and_failover() -> None:
     with cloud("python3-azure") as site:
         follow(site, page("azure-fencing"))
         site.add_shop()
@@ -136,7 +136,7 @@ def test_microsoft() -> None:
         assert "used by another machine" not in site.ask("crm cluster health")
 
 
-def test_services_leave_a_node_before_microsoft_restarts_it() -> None:
+def test_services_move_before_a_scheduled_azure_reboot() -> None:
     def schedule(number: int, *events: dict) -> None:
         written = site.lab.directory / "new-events"
         written.write_text(json.dumps({"DocumentIncarnation": number, "Events": events}))

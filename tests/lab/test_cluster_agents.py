@@ -1,4 +1,4 @@
-"""What agents expect of a cluster around them: promotion scores, reloads, and a log that is the cluster's."""
+"""Test the cluster features that agents depend on: promotion scores, reloads and logging."""
 
 from pathlib import Path
 
@@ -19,7 +19,7 @@ def status(cluster: TestCluster, node: str) -> str:
     return cluster.lab[node].run(["crm_mon", "-1r"]).stdout
 
 
-def test_a_promotable_clone_of_the_shipped_agent_is_promoted_and_its_survivor_takes_over(
+def test_promotable_clone_is_promoted_and_fails_over(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2)
@@ -50,7 +50,7 @@ def test_a_promotable_clone_of_the_shipped_agent_is_promoted_and_its_survivor_ta
 
 
 @pytest.mark.skipif(not (DEBIANS / "pacemaker/Dummy").exists(), reason="no pacemaker-resource-agents")
-def test_debians_agent_of_ocf_1_1_reloads_and_does_not_restart(make_cluster: ClusterMaker) -> None:
+def test_ocf_1_1_agent_is_reloaded_instead_of_restarted(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     create(
         cluster,
@@ -72,7 +72,7 @@ def test_debians_agent_of_ocf_1_1_reloads_and_does_not_restart(make_cluster: Clu
 
 
 @pytest.mark.skipif(not (DEBIANS / "heartbeat/IPaddr2").exists(), reason="no resource-agents")
-def test_what_debians_agents_log_stands_in_the_clusters_log(make_cluster: ClusterMaker) -> None:
+def test_debian_agents_write_to_the_cluster_log(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     create(
         cluster,

@@ -1,4 +1,4 @@
-"""What people decide and what failures decide, on real nodes: fail counts, maintenance, orphans, fencing that fails."""
+"""Test fail counts, maintenance mode, orphaned resources and failed fencing on real nodes."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def crm(cluster: TestCluster, *words: str) -> str:
     return cluster.lab["node1"].run(["crm", *words]).stdout
 
 
-def test_nothing_is_recovered_while_fencing_fails_and_all_is_once_it_works(make_cluster: ClusterMaker) -> None:
+def test_recovery_is_blocked_until_fencing_succeeds(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     device, unplugged = cluster.lab.directory / "power", cluster.lab.directory / "power.unplugged"
     device.rename(unplugged)
@@ -41,7 +41,7 @@ def test_nothing_is_recovered_while_fencing_fails_and_all_is_once_it_works(make_
     assert [name for _, _, name in cluster.lab.fencings] == ["node1"]
 
 
-def test_a_resource_that_fails_too_often_moves_and_its_failures_are_forgotten_in_time(
+def test_resource_moves_at_migration_threshold_and_failures_expire(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2)
@@ -63,7 +63,7 @@ def test_a_resource_that_fails_too_often_moves_and_its_failures_are_forgotten_in
     )
 
 
-def test_a_dead_resource_is_started_again_while_the_start_of_another_takes_long(make_cluster: ClusterMaker) -> None:
+def test_slow_start_does_not_delay_recovery_of_another_resource(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     here = cluster.wait_running(on="node1").placements["three"]
     held = cluster.lab.directory / "faults/slow.start"
@@ -85,7 +85,7 @@ def test_a_dead_resource_is_started_again_while_the_start_of_another_takes_long(
     assert told_to_slow() == ["start-begin", "start-end"]
 
 
-def test_in_maintenance_nothing_is_touched_and_what_was_deleted_is_stopped_afterwards(
+def test_maintenance_mode_defers_recovery_and_stopping_orphans(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2)

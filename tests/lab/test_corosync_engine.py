@@ -1,4 +1,4 @@
-"""The second engine on a real Corosync: what only it can suffer. What holds on both has the marker `both_engines`."""
+"""Test failures that are specific to the Corosync stack. Tests for both stacks are marked `both_engines`."""
 
 import base64
 import os
@@ -64,7 +64,7 @@ def wait_whole(cluster):
 
 
 @pytest.mark.long(seconds=12, watches=(*SHELL, "heartbeat/preflight_checks.py", "heartbeat/command.py"))
-def test_what_keeps_a_node_from_starting_is_named(make):
+def test_startup_errors_name_their_cause(make):
     node = make(1, fencing=False, start=False).lab["node1"]
     good = node.file(CONF).read_text()
 
@@ -93,7 +93,7 @@ def test_what_keeps_a_node_from_starting_is_named(make):
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_corosyncs_links_times_and_nodes_are_followed(make):
+def test_changes_to_corosync_links_timeouts_and_nodes_are_applied(make):
     cluster = make(2, start=False)
     lab = cluster.lab
     one, two = lab["node1"], lab["node2"]
@@ -133,7 +133,7 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
 
 @pytest.mark.long(seconds=12, watches=SHELL)
 @pytest.mark.parametrize("cipher", ["aes256", "none"])
-def test_commands_need_corosyncs_encryption_too(make, cipher):
+def test_remote_commands_require_corosync_encryption(make, cipher):
     lab = make(1, fencing=False, start=False).lab
     lab.corosync.totem = f"crypto_cipher: {cipher}\ncrypto_hash: sha256"
     lab.write_cluster_files(ha_cf(["node1"]), f"auth 1\n1 aes256-gcm {os.urandom(32).hex()}\n")
@@ -142,7 +142,7 @@ def test_commands_need_corosyncs_encryption_too(make, cipher):
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_a_daemon_that_stands_still_is_left_behind_and_begins_a_new_life(make):
+def test_paused_daemon_is_evicted_and_rejoins_as_a_new_incarnation(make):
     cluster = make(3)
     lab, node = cluster.lab, cluster.lab["node1"]
     lab.fencing_refused = "it is to come back"
@@ -157,7 +157,7 @@ def test_a_daemon_that_stands_still_is_left_behind_and_begins_a_new_life(make):
 
 
 @pytest.mark.long(seconds=20, watches=SHELL)
-def test_a_corosync_that_stood_still_ends_its_nodes_life(make):
+def test_paused_corosync_ends_the_nodes_incarnation(make):
     """Woken, it says that the others have left, while they were together all the time."""
     cluster = make(3)
     lab, node = cluster.lab, cluster.lab["node1"]
@@ -176,7 +176,7 @@ def test_a_corosync_that_stood_still_ends_its_nodes_life(make):
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_a_killed_daemon_is_fenced_although_its_corosync_stays(make):
+def test_node_with_a_killed_daemon_is_fenced_although_corosync_runs(make):
     cluster = make(3)
     lab, cause = cluster.lab, boottime_ms()
     lab.fencing_refused = "not yet"
@@ -191,7 +191,7 @@ def test_a_killed_daemon_is_fenced_although_its_corosync_stays(make):
 
 @pytest.mark.long(seconds=15, watches=SHELL)
 @pytest.mark.parametrize("fencing", [True, False])
-def test_corosyncs_end_is_the_nodes_end(make, fencing):
+def test_resources_fail_over_when_corosync_dies(make, fencing):
     cluster = make(2, fencing=fencing, start=False)
     lab, node = cluster.lab, cluster.lab["node1"]
     lab.write_cluster_files(ha_cf(cluster.names, extra="stop-grace 5\n"), KEYS)
@@ -207,7 +207,7 @@ def test_corosyncs_end_is_the_nodes_end(make, fencing):
 
 
 @pytest.mark.long(seconds=15, watches=(*SHELL, "heartbeat/daemon/reload.py"))
-def test_keys_and_ha_cf_are_taken_while_the_node_runs(make):
+def test_keys_and_ha_cf_are_reloaded_online(make):
     cluster = make(2)
     one, two = cluster.lab.nodes.values()
     view = status(one).view
@@ -226,7 +226,7 @@ def through_corosync(node):
 
 @pytest.mark.long(seconds=25, watches=SHELL)
 @pytest.mark.parametrize("port", ["open", "closed"])
-def test_a_large_document_costs_nobody_the_view(make, port):
+def test_large_cib_does_not_change_the_membership(make, port):
     cluster = make(3, start=False)
     lab = cluster.lab
     lab.corosync.token_ms = 3000
@@ -248,7 +248,7 @@ def test_a_large_document_costs_nobody_the_view(make, port):
     assert [status(node).view for node in lab.nodes.values()] == [view] * 3
 
 
-def test_what_corosyncs_queue_does_not_take_is_sent_later_in_order(make):
+def test_messages_rejected_by_a_full_corosync_queue_are_resent_in_order(make):
     node = make(1, start=False).lab["node1"]
     node.run(START)
     program = Path(__file__).with_name("crowded_group.py").read_text()
@@ -259,7 +259,7 @@ def test_what_corosyncs_queue_does_not_take_is_sent_later_in_order(make):
     seconds=15, watches=(*SHELL, "heartbeat/network/stack_mismatch.py", "heartbeat/daemon/base_daemon.py")
 )
 @pytest.mark.parametrize(("engine", "other"), [("corosync", "heartbeat"), ("heartbeat", "corosync")])
-def test_a_node_that_comes_with_another_engine_is_named_and_stops(make_cluster, engine, other):
+def test_joining_node_with_a_different_stack_is_reported_and_stops(make_cluster, engine, other):
     """The one that is there has quorum alone, as the new one would."""
     cluster = make_cluster(2, fencing=False, start=False, engine="heartbeat")
     lab, there, new = cluster.lab, cluster.lab["node1"], cluster.lab["node2"]

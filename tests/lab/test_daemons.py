@@ -1,4 +1,4 @@
-"""Daemons that die or stall amid their work, and what people find in the logs and lists afterwards."""
+"""Test recovery from daemons that crash or stall, and the handling of conflicting CIB changes."""
 
 import time
 from collections.abc import Iterator
@@ -44,7 +44,7 @@ def log(cluster: TestCluster, node: str) -> str:
     return cluster.lab[node].file("/var/log/ha-log").read_text(errors="replace")
 
 
-def test_an_executor_killed_amid_a_start_settles_it_before_anything_else(make_cluster: ClusterMaker) -> None:
+def test_start_is_recovered_after_the_executor_is_killed(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.wait_running(on="node1").placements["four"]
     cluster.lab["node1"].run(["crm", "resource", "stop", "four"])
@@ -62,7 +62,7 @@ def test_an_executor_killed_amid_a_start_settles_it_before_anything_else(make_cl
     assert {name: counts(cluster)[name] for name in ("one", "two", "three")} == {"one": 1, "two": 1, "three": 1}
 
 
-def test_an_executor_killed_amid_a_stop_does_not_get_its_node_fenced(make_cluster: ClusterMaker) -> None:
+def test_executor_killed_during_a_stop_does_not_cause_fencing(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.wait_running(on="node1").placements["four"]
     fault = cluster.lab.directory / "faults/four.stop"
@@ -89,7 +89,7 @@ def test_a_controller_that_dies_three_times_in_a_minute_gets_its_node_fenced(mak
 
 
 @pytest.mark.both_engines(seconds=12)
-def test_without_fencing_a_node_whose_controller_dies_three_times_is_emptied_before_the_other_takes_over(
+def test_without_fencing_repeated_controller_crashes_drain_the_node_before_failover(
     unfenced: TestCluster,
 ) -> None:
     lab, killed = unfenced.lab, [0]
@@ -103,7 +103,7 @@ def test_without_fencing_a_node_whose_controller_dies_three_times_is_emptied_bef
 
 
 @pytest.mark.long(seconds=20, watches=("crmd/member/membership.py", "crmd/dc/coordinator.py"))
-def test_stop_grace_does_not_put_off_the_stops_of_a_node_that_loses_quorum(make_cluster: ClusterMaker) -> None:
+def test_stop_grace_does_not_delay_stops_after_quorum_loss(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(3, fencing=False, start=False)
     lab = cluster.lab
     lab.write_cluster_files(ha_cf(cluster.names, extra="stop-grace 3600\n"), KEYS)
@@ -118,7 +118,7 @@ def test_stop_grace_does_not_put_off_the_stops_of_a_node_that_loses_quorum(make_
 
 
 @pytest.mark.both_engines(seconds=12)
-def test_a_paused_node_that_cannot_be_fenced_comes_back_with_what_it_runs(make_cluster: ClusterMaker) -> None:
+def test_paused_node_that_cannot_be_fenced_rejoins_without_restarting_resources(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab.fencing_refused = "no power today"
     cluster.lab["node2"].pause()
@@ -136,7 +136,7 @@ def test_a_paused_node_that_cannot_be_fenced_comes_back_with_what_it_runs(make_c
 
 
 @pytest.mark.both_engines(seconds=8)
-def test_a_regular_stop_alarms_nobody(make_cluster: ClusterMaker) -> None:
+def test_clean_shutdown_logs_no_warnings(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     begun = log(cluster, "node1")
     cluster.lab["node1"].stop()
@@ -145,7 +145,7 @@ def test_a_regular_stop_alarms_nobody(make_cluster: ClusterMaker) -> None:
 
 
 @pytest.mark.both_engines(seconds=15)
-def test_changes_of_the_half_that_lost_are_listed_and_can_be_restored(unfenced: TestCluster) -> None:
+def test_changes_from_the_losing_partition_are_listed_and_can_be_restored(unfenced: TestCluster) -> None:
     unfenced.lab.cut("node1", "node2")
     for node in ("node1", "node2"):
         unfenced.wait("the half is alone", lambda seen: len(seen.members) == 1, on=node)
@@ -165,7 +165,7 @@ def test_changes_of_the_half_that_lost_are_listed_and_can_be_restored(unfenced: 
 
 
 @pytest.mark.both_engines(seconds=15)
-def test_an_edit_of_cib_xml_counts_while_the_cluster_is_stopped_and_never_while_it_runs(unfenced: TestCluster) -> None:
+def test_edit_of_cib_xml_is_applied_only_if_the_cluster_is_stopped(unfenced: TestCluster) -> None:
     lab = unfenced.lab
     said(unfenced, "node1", "crm configure property migration-limit=5")
     lab.wait_for("the file has it", lambda: "migration-limit" in said(unfenced, "node1", f"cat {CIB_XML}"))

@@ -1,4 +1,4 @@
-"""Services as Debian packages them, as units of two nodes with a real systemd: faults of all kinds, and shutdowns."""
+"""Test failures and shutdowns with Debian's packaged services as systemd resources on two nodes."""
 
 import re
 import threading
@@ -135,7 +135,7 @@ def cluster() -> Iterator[Cluster]:
         assert lab.fencings == []
 
 
-def test_what_is_killed_is_started_again(cluster: Cluster) -> None:
+def test_killed_services_are_restarted_by_the_cluster(cluster: Cluster) -> None:
     cluster.end(cluster.wait_running())
     cluster.wait_told(*(f"{unit}.service: the unit has failed" for unit in UNITS.values()))
     for name, node in cluster.wait_running().items():
@@ -145,7 +145,7 @@ def test_what_is_killed_is_started_again(cluster: Cluster) -> None:
 
 
 @pytest.mark.long(seconds=17, watches=("lrmd/systemd/",))
-def test_what_can_not_start_on_one_node_runs_on_the_other(cluster: Cluster) -> None:
+def test_services_that_cannot_start_fail_over(cluster: Cluster) -> None:
     cluster.wait_told(BOTH)
     places, first = cluster.wait_running(), cluster.lab["node1"]
     # Else the one that was there may not even be tried: nothing speaks for it once the service has ended.
@@ -166,7 +166,7 @@ def test_what_can_not_start_on_one_node_runs_on_the_other(cluster: Cluster) -> N
 
 
 @pytest.mark.long(seconds=17, watches=("lrmd/systemd/",))
-def test_a_slow_start_and_a_slow_stop_are_waited_for(cluster: Cluster) -> None:
+def test_cluster_waits_for_slow_starts_and_stops(cluster: Cluster) -> None:
     held = cluster.lab.directory / "held"
     cluster.wait_told(BOTH)
     node = cluster.wait_running()["nginx"]
@@ -187,7 +187,7 @@ def test_a_slow_start_and_a_slow_stop_are_waited_for(cluster: Cluster) -> None:
     cluster.lab[node].run(["crm", "resource", "clear", "nginx"])
 
 
-def test_nodes_reboot_and_shut_down_in_good_order(cluster: Cluster) -> None:
+def test_nodes_reboot_and_shut_down_cleanly(cluster: Cluster) -> None:
     one, other = cluster.node("node1"), cluster.node("node2")
     one.run(["systemctl", "reboot"], check=False)
     one.wait_off()

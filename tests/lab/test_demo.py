@@ -1,4 +1,4 @@
-"""The demo as people and programs run it: what it prints, and that nothing is left however it ends."""
+"""Test the demo's output, and that the demo cleans up after it finishes, is interrupted or is killed."""
 
 import json
 import os
@@ -60,7 +60,7 @@ def place() -> "Path":
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", STAGES)
-def test_json_is_one_object_with_both_moves_and_nothing_else(place: Path, options: list[str]) -> None:
+def test_json_output_describes_failover_and_failback(place: Path, options: list[str]) -> None:
     demo = begin(place, "--json", *options)
     out, err = demo.communicate(timeout=100)
     assert demo.returncode == 0, err
@@ -81,7 +81,7 @@ def test_json_is_one_object_with_both_moves_and_nothing_else(place: Path, option
     ("moment", "number"), [(0.7, signal.SIGINT), (1.2, signal.SIGTERM), ("Failover to node2 completed", signal.SIGINT)]
 )
 @pytest.mark.parametrize("options", STAGES)
-def test_an_interrupted_demo_leaves_nothing(
+def test_interrupted_demo_cleans_up(
     place: Path, options: list[str], moment: "float | str", number: signal.Signals
 ) -> None:
     """At a moment of the start, in seconds, and at moments of the story, by the line that it has just printed."""
@@ -105,7 +105,7 @@ def test_an_interrupted_demo_leaves_nothing(
 @pytest.mark.lab
 @pytest.mark.slow
 @pytest.mark.skipif(available() != "", reason="no lab")
-def test_the_nodes_of_a_killed_demo_end_with_it(place: Path) -> None:
+def test_nodes_exit_when_the_demo_is_killed(place: Path) -> None:
     demo = begin(place)
     time.sleep(3)
     demo.kill()
@@ -120,7 +120,7 @@ def test_the_nodes_of_a_killed_demo_end_with_it(place: Path) -> None:
 
 
 @pytest.mark.long(seconds=25, watches=("lab/loopback.py", "lab/console.py", "console/web/other_consoles.py"))
-def test_history_has_the_part_of_both_nodes_without_root_too(tmp_path: Path) -> None:
+def test_loopback_console_shows_the_history_of_both_nodes(tmp_path: Path) -> None:
     stage = LoopbackStage(ROOT / "examples/web-ha")
     try:
         stage.start()

@@ -1,4 +1,4 @@
-"""Disks that are full or out of date: what is refused, what is lost (nothing), and how it ends."""
+"""Test nodes whose disk is full, is read-only or holds an outdated CIB."""
 
 import pytest
 
@@ -31,7 +31,7 @@ def fill(node: Node, directory: str) -> None:
     assert probe.stderr.count("I/O error") == 3
 
 
-def test_a_full_disk_refuses_changes_stops_nothing_and_is_forgotten_when_there_is_room(
+def test_full_disk_rejects_changes_until_space_is_freed_and_stops_no_resource(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2, start=False)
@@ -62,7 +62,7 @@ def test_a_full_disk_refuses_changes_stops_nothing_and_is_forgotten_when_there_i
     assert {name: len(starts(read(cluster.lab.journal), name)) for name in RESOURCES} == dict.fromkeys(RESOURCES, 1)
 
 
-def test_a_file_system_that_turned_read_only_refuses_changes_until_it_can_be_written_again(
+def test_read_only_filesystem_rejects_changes_until_it_is_writable(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2, start=False)
@@ -85,7 +85,7 @@ def test_a_file_system_that_turned_read_only_refuses_changes_until_it_can_be_wri
     assert {name: len(starts(read(cluster.lab.journal), name)) for name in RESOURCES} == dict.fromkeys(RESOURCES, 1)
 
 
-def test_a_node_with_a_full_disk_takes_over_all_the_same(make_cluster: ClusterMaker) -> None:
+def test_resources_fail_over_to_a_node_with_a_full_disk(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     node = cluster.lab["node1"]
     on_a_small_disk(cluster, node)
@@ -102,7 +102,7 @@ def test_a_node_with_a_full_disk_takes_over_all_the_same(make_cluster: ClusterMa
     )
 
 
-def test_a_disk_for_logs_that_is_full_disturbs_nobody(make_cluster: ClusterMaker) -> None:
+def test_full_log_disk_does_not_affect_the_cluster(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     node = cluster.lab["node1"]
     node.run(["mount", "-t", "tmpfs", "-o", "size=64k", "small", "/var/log"])
@@ -128,7 +128,7 @@ def test_a_disk_for_logs_that_is_full_disturbs_nobody(make_cluster: ClusterMaker
 
 
 @pytest.mark.long(seconds=26, watches=("crmd/dc/cib_choice.py",))
-def test_of_two_disks_the_newer_one_counts_whichever_node_starts_first(make_cluster: ClusterMaker) -> None:
+def test_newer_cib_wins_even_if_the_outdated_node_starts_first(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab["node1"].stop()
     cluster.lab["node2"].run(["crm", "configure", "property", "batch-limit=7"])

@@ -1,4 +1,4 @@
-"""A power cut amid writes of the state directory, on ext4 and a disk that loses and tears what was not flushed."""
+"""Cut the power during writes to the state directory, on ext4 and a disk that loses or tears unflushed writes."""
 
 import random
 import subprocess
@@ -88,7 +88,7 @@ def findings(directory, options):
         yield epoch, believed[:-SECTOR] != torn[:-SECTOR], wrong_with(directory, torn, epoch, vote)
 
 
-def test_what_was_acknowledged_is_found_after_a_cut_before_any_flush(directory):
+def test_acknowledged_writes_survive_a_power_cut_before_any_flush(directory):
     found = list(findings(directory, "defaults"))
     sys.stderr.write(f"{len(found)} cuts, {sum(damaged for _, damaged, _ in found)} of them lost sectors\n")
     assert [wrong for _, _, wrong in found if wrong] == []
@@ -96,7 +96,7 @@ def test_what_was_acknowledged_is_found_after_a_cut_before_any_flush(directory):
     assert sum(damaged for _, damaged, _ in found) > ENOUGH
 
 
-def test_it_is_not_where_the_file_system_does_not_flush(directory):
+def test_data_loss_is_detected_if_write_barriers_are_disabled(directory):
     epoch, _, wrong = list(findings(directory, "barrier=0"))[-1]
     assert epoch
     assert wrong

@@ -1,4 +1,4 @@
-"""What a careful administrator tries before production: a service started by hand, and a machine that stands still."""
+"""Test resources that were started outside cluster control, and a node that pauses briefly."""
 
 import time
 
@@ -34,7 +34,7 @@ def patient():
 @pytest.mark.long(
     seconds=20, watches=("lrmd/resource_registry.py", "crmd/dc/node_states.py", "crmd/member/follower.py")
 )
-def test_a_disk_and_an_address_that_were_taken_by_hand_while_the_software_was_stopped_are_found(patient):
+def test_rejoining_node_detects_a_manually_mounted_disk_and_added_address(patient):
     lab = patient.lab
     for node in lab.nodes.values():
         node.extra_directories = (*node.extra_directories, PLACE)
@@ -75,7 +75,7 @@ def test_a_disk_and_an_address_that_were_taken_by_hand_while_the_software_was_st
     seconds=50,
     watches=("heartbeat/supervision/", "ipc/pause_aware_timeout.py", "lrmd/running_agents.py", "crmd/dc_term.py"),
 )
-def test_a_node_that_stands_still_for_less_than_deadtime_loses_nothing(patient):
+def test_pause_shorter_than_deadtime_restarts_nothing(patient):
     lab = patient.lab
     lab.boot()
     lab.start()

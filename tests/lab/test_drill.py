@@ -1,4 +1,4 @@
-"""`crm cluster drill` in a real cluster: what it foretells is what a power cut leads to."""
+"""The prediction of `crm cluster drill` matches the result of a real power cut."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.lab.conftest import ClusterMaker
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=30, watches=("manage/drill",))]
 
 
-def test_a_power_cut_ends_as_foretold(make_cluster: ClusterMaker) -> None:
+def test_power_cut_has_the_predicted_result(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node2 = cluster.lab["node2"]
     for command in ("cluster fence-test", "-w node standby node1", "-w node online node1"):

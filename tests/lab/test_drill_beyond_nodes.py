@@ -1,4 +1,4 @@
-"""What `crm cluster drill` foretells of links, devices, the arbiter and Corosync's votes is what real nodes do."""
+"""Compare drill predictions with real losses of links, fence devices, the arbiter and Corosync votes."""
 
 import json
 import time

@@ -1,7 +1,7 @@
-"""Twenty configurations and each single loss: what `crm cluster drill` foretold is what real nodes then do.
+"""Compare drill predictions with the real loss of each node, for twenty configurations.
 
-Places have to be the same, and times within a factor of two. What happened is read from the journal that the agents
-write. `-s` shows the figures.
+Placements must match exactly, and downtimes within a factor of two. The actual results come from the agents'
+journal. Run pytest with `-s` to see the figures.
 """
 
 import json
@@ -220,7 +220,7 @@ class Site:
 
 @pytest.mark.long(seconds=280, watches=("manage/drill",))
 @pytest.mark.parametrize("name", SITES)
-def test_each_single_loss_ends_where_and_when_it_was_foretold(name):
+def test_each_node_loss_has_the_predicted_placement_and_downtime(name):
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")
     count, configurations = SITES[name]

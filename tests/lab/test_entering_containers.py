@@ -1,4 +1,4 @@
-"""Agents in what podman does not make in a lab: a control group of its own, and a namespace of users."""
+"""Run agents in containers that have their own cgroup or user namespace, which Podman does not create in the lab."""
 
 import asyncio
 import os
@@ -131,7 +131,7 @@ def staying(executor: Executor) -> Executor:
     return executor
 
 
-def test_an_agent_has_the_users_limits_and_control_group_of_the_first_process(executor, tmp_path: Path) -> None:
+def test_agent_gets_the_user_namespace_limits_and_cgroup_of_the_container(executor, tmp_path: Path) -> None:
     ours, mounts = (Path("/proc/self", name).read_text() for name in ("cgroup", "mountinfo"))
     line = f"{ours.splitlines()[-1].rstrip('/')}/pacekeeper-lab-{os.getpid()}"
     with container(tmp_path) as pid:
@@ -154,7 +154,7 @@ def test_an_agent_has_the_users_limits_and_control_group_of_the_first_process(ex
 
 
 @pytest.mark.parametrize("users", [OWN_USERS, ()])
-def test_an_agent_has_its_time_after_a_signal_and_ends_with_its_container(executor, tmp_path: Path, users) -> None:
+def test_agent_can_handle_sigterm_and_exits_with_its_container(executor, tmp_path: Path, users) -> None:
     with container(tmp_path, users=users) as pid:
         for number, code in ((signal.SIGTERM, 3), (signal.SIGKILL, -signal.SIGKILL)):
             executor.run("status"), executor.run("status")
@@ -171,7 +171,9 @@ def test_an_agent_has_its_time_after_a_signal_and_ends_with_its_container(execut
         assert [executor.run(action)[0] for action in ("monitor", "stop", "promote")] == [7, 0, 1]
 
 
-def test_a_process_stays_until_something_is_left_in_its_group_or_the_container_ends(staying, tmp_path: Path) -> None:
+def test_helper_process_is_reused_until_an_agent_leaves_children_or_the_container_exits(
+    staying, tmp_path: Path
+) -> None:
     with container(tmp_path):
         staying.run("status")
         assert len({staying.leader_of(action) for action in ("status", "status", "promote")}) == 1
@@ -183,12 +185,12 @@ def test_a_process_stays_until_something_is_left_in_its_group_or_the_container_e
         assert {staying.run("status") for _ in range(3)} == {(0, "second\n")}
 
 
-def test_nothing_stays_where_the_container_may_debug_the_hosts_processes(executor, tmp_path: Path) -> None:
+def test_helper_process_is_not_reused_if_the_container_can_trace_it(executor, tmp_path: Path) -> None:
     with container(tmp_path, users=()):
         assert len({executor.leader_of("status") for _ in range(3)}) == 3
 
 
-def test_an_agent_that_names_the_hosts_python_can_not_change_it(staying, tmp_path: Path) -> None:
+def test_agent_cannot_modify_the_hosts_python(staying, tmp_path: Path) -> None:
     with container(tmp_path):
         assert staying.run("monitor", "Host") == (0, "True\n")
 
@@ -201,7 +203,7 @@ def test_an_agent_that_names_the_hosts_python_can_not_change_it(staying, tmp_pat
         ("echo $PPID", 1, "is not in a container"),
     ],
 )
-def test_a_stop_is_good_only_where_the_container_is_known_to_be_gone(executor, tmp_path, text, code, words) -> None:
+def test_stop_succeeds_only_if_the_container_is_known_to_be_gone(executor, tmp_path, text, code, words) -> None:
     runtime(tmp_path, text)
     exit_code, said = executor.run("stop")
     assert exit_code == code

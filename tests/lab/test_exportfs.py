@@ -1,7 +1,6 @@
-"""The agent exportfs with the real exportfs(8) and its tables.
+"""Test the exportfs agent with the real exportfs(8).
 
-The kernel's NFS server is missing on such machines: files stand in for what it shows in /proc/fs/nfsd, and no client
-mounts anything.
+No kernel NFS server is available, so ordinary files replace /proc/fs/nfsd and no client mounts an export.
 """
 
 import os
@@ -49,7 +48,7 @@ def table(server: WarmAgents) -> list[str]:
 
 
 @pytest.mark.parametrize("client", ["10.0.0.0/24", "*", "fd00::/64", "[fd00::5]", "short", "127.0.0.5", "@group"])
-def test_a_whole_life(server: WarmAgents, client: str) -> None:
+def test_start_monitor_and_stop(server: WarmAgents, client: str) -> None:
     parameters = export(server, clientspec=client)
     assert codes(server, "validate-all monitor stop start start monitor", parameters) == [0, 7, 0, 0, 0, 0]
     assert len(table(server)) == 1
@@ -57,7 +56,7 @@ def test_a_whole_life(server: WarmAgents, client: str) -> None:
     assert table(server) == []
 
 
-def test_several_directories_have_numbers_that_follow(server: WarmAgents) -> None:
+def test_several_directories_get_consecutive_fsids(server: WarmAgents) -> None:
     parameters = export(server, "a b", options="ro,fsid=99,no_subtree_check")
     assert codes(server, "start monitor", parameters) == [0, 0]
     assert table(server) == ["a\t10.0.0.0/24 7", "b\t10.0.0.0/24 8"]
@@ -77,14 +76,14 @@ def test_other_exports_are_left_alone(server: WarmAgents) -> None:
     assert server.call("exportfs", "stop", other, OCF_RESOURCE_INSTANCE="other").code == 0
 
 
-def test_a_stop_finds_the_exports_whatever_the_parameters_say_by_then(server: WarmAgents) -> None:
+def test_stop_finds_the_exports_after_the_parameters_change(server: WarmAgents) -> None:
     for wrong in ({}, export(server, "gone", clientspec="10.1.0.0/16", fsid=",")):
         assert codes(server, "start", export(server)) == [0]
         assert codes(server, "stop", wrong) == [0]
         assert table(server) == []
 
 
-def test_the_clients_of_nfsv3_move_with_the_directory(server: WarmAgents) -> None:
+def test_nfsv3_client_list_moves_with_the_directory(server: WarmAgents) -> None:
     parameters = export(server)
     assert codes(server, "start", parameters) == [0]
     line = f"10.0.0.9:{server.place.path}/a:0x00000001"
@@ -95,7 +94,7 @@ def test_the_clients_of_nfsv3_move_with_the_directory(server: WarmAgents) -> Non
     assert server.place.run("cat /var/lib/nfs/rmtab").splitlines() == [line]
 
 
-def test_locks_are_dropped_and_the_lease_time_is_waited_for(server: WarmAgents) -> None:
+def test_stop_releases_locks_and_warns_if_its_timeout_is_below_the_lease_time(server: WarmAgents) -> None:
     server.place.run("mount -t tmpfs stand-in /proc/fs/nfsd && cd /proc/fs/nfsd && touch unlock_filesystem")
     server.place.run("echo 90 >/proc/fs/nfsd/nfsv4leasetime")
     parameters = export(server, wait_for_leasetime_on_stop="1")
@@ -118,9 +117,7 @@ def test_locks_are_dropped_and_the_lease_time_is_waited_for(server: WarmAgents) 
         ({"options": "rw,nonsense"}, 1, 'unknown keyword "nonsense"'),
     ],
 )
-def test_what_can_not_be_exported_is_refused_with_its_reason(
-    server: WarmAgents, wrong: dict[str, str], code: int, reason: str
-) -> None:
+def test_invalid_export_fails_with_a_reason(server: WarmAgents, wrong: dict[str, str], code: int, reason: str) -> None:
     parameters = export(server) | wrong
     refused = server.call("exportfs", "start", parameters)
     assert refused.code == code

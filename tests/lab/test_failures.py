@@ -1,4 +1,4 @@
-"""Real processes, real agents, real faults: what fails comes back, and nothing is ever active twice."""
+"""A real cluster recovers from node, daemon, network and resource failures without running a resource twice."""
 
 import functools
 import itertools
@@ -32,7 +32,7 @@ def test_a_cluster_starts_and_runs_everything_once(make_cluster: ClusterMaker) -
 
 
 @pytest.mark.both_engines
-def test_the_resources_of_a_node_that_lost_its_power_run_on_the_other_after_fencing(make_cluster: ClusterMaker) -> None:
+def test_resources_fail_over_after_a_powered_off_node_is_fenced(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cause = boottime_ms()
     cluster.lab.power_cut("node1")
@@ -59,7 +59,7 @@ def test_a_link_cut_in_both_directions_fences_one_node_and_starts_nothing_twice(
 
 
 @pytest.mark.both_engines(seconds=10)
-def test_a_one_way_cut_does_not_wedge_the_cluster(make_cluster: ClusterMaker) -> None:
+def test_cluster_recovers_from_a_one_way_link_failure(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab.cut("node1", "node2", both=False)
     cluster.lab.wait_for("one node was fenced", lambda: bool(cluster.lab.fencings))
@@ -68,7 +68,7 @@ def test_a_one_way_cut_does_not_wedge_the_cluster(make_cluster: ClusterMaker) ->
     cluster.wait_running(on=survivor, since=boottime_ms())
 
 
-def test_a_resource_that_died_is_started_again_where_it_was(make_cluster: ClusterMaker) -> None:
+def test_failed_resource_is_restarted_in_place(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cause = boottime_ms()
     cluster.lab["node1"].run(["rm", "/run/Logged-two"])
@@ -126,7 +126,7 @@ def test_standby_moves_resources_away_and_online_brings_them_back(make_cluster: 
 
 
 @pytest.mark.both_engines
-def test_a_node_that_stops_in_good_order_moves_its_resources_before_it_leaves(make_cluster: ClusterMaker) -> None:
+def test_clean_shutdown_moves_resources_without_fencing(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab["node1"].stop()
     after = boottime_ms()
@@ -196,7 +196,7 @@ def test_a_killed_heartbeat_is_a_node_failure(make_cluster: ClusterMaker) -> Non
 
 
 @pytest.mark.both_engines(seconds=12)
-def test_both_nodes_start_cold_from_disk_with_the_configuration_they_had(make_cluster: ClusterMaker) -> None:
+def test_configuration_survives_a_power_cut_of_both_nodes(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab["node1"].run(["crm", "configure", "property", "cluster-recheck-interval=7min"])
     cluster.lab.fencing_refused = "the switch has no power either"
@@ -232,7 +232,7 @@ def test_a_third_node_can_be_added_while_the_cluster_runs(make_cluster: ClusterM
     assert "partition with quorum" in cluster.lab["node1"].run(["crm_mon", "-1"]).stdout
 
 
-def test_nodes_that_hear_each_other_but_cannot_talk_start_nothing_and_say_why(make_cluster: ClusterMaker) -> None:
+def test_nodes_with_a_blocked_tcp_port_start_nothing_and_log_the_reason(make_cluster: ClusterMaker) -> None:
     """A firewall that lets the datagrams pass, and not the streams."""
     cluster = make_cluster(2, fencing=False, start=False)
     rules = (

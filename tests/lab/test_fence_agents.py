@@ -1,4 +1,4 @@
-"""The fencer with Debian's own fence agents: those that need no hardware act, the others say what they declare."""
+"""Test the fencer with Debian's fence agents. Agents that need hardware only supply their meta-data."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def disk(tmp_path: Path) -> Iterator[str]:
         subprocess.run(["losetup", "-d", name], check=True)
 
 
-def test_sbd_tells_the_node_through_the_disk_to_reset_itself(disk: str) -> None:
+def test_fence_sbd_writes_a_reset_message_to_the_disk(disk: str) -> None:
     steps, ok = fence((Device("sbd", "fence_sbd", {"devices": disk, "power_timeout": "5"}),))
     assert (steps, ok) == (["reboot sbd"], True), "found by the names on the disk"
     slots = subprocess.run(["sbd", "-d", disk, "list"], capture_output=True, text=True, check=True).stdout
@@ -93,14 +93,14 @@ def test_sbd_tells_the_node_through_the_disk_to_reset_itself(disk: str) -> None:
 
 
 @pytest.mark.long(seconds=35, watches=("stonith/fencing_attempt.py", "stonith/device_registry.py"))
-def test_a_message_may_take_longer_than_the_agent_would_wait_by_itself(disk: str) -> None:
+def test_sbd_msgwait_may_exceed_the_agents_default_timeout(disk: str) -> None:
     for words in (["-1", "16", "-4", "32", "create"], ["allocate", "node2"]):
         subprocess.run(["sbd", "-d", disk, *words], capture_output=True, check=True)
     assert fence((Device("sbd", "fence_sbd", {"devices": disk}),)) == (["reboot sbd"], True)
 
 
 @pytest.mark.parametrize("agent", FABRIC)
-def test_an_agent_that_cuts_a_node_off_never_gives_it_its_disks_back(agent: str) -> None:
+def test_reboot_with_a_fabric_agent_never_unfences_the_node(agent: str) -> None:
     """Only what they declare is asked of these: they need switches and disks."""
     if not shutil.which(agent):
         pytest.skip(f"{agent} is missing")

@@ -1,4 +1,4 @@
-"""`crm cluster fence-test` in a real cluster: every device is asked on every node, and a node is really reset."""
+"""Test `crm cluster fence-test` in a real cluster, including the reset of a node."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ pytestmark = pytest.mark.lab
 BROKEN = "configure primitive broken stonith:fence_lab params socket=/nowhere pcmk_host_list=node1"
 
 
-def test_all_devices_are_asked_and_a_node_is_reset_where_nothing_speaks_against_it(make_cluster: ClusterMaker) -> None:
+def test_all_devices_are_tested_and_a_reset_requires_confirmation(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node1 = cluster.lab["node1"]
 

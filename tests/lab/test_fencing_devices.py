@@ -1,4 +1,4 @@
-"""Debian's agents and a plugin of the classic stack, against stand-ins here that check what they are sent."""
+"""Test Debian's fence agents and a cluster-glue plugin against mock devices that verify each request."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def board(tmp_path: Path) -> Iterator[Redfish]:
             thread.join()
 
 
-def test_a_board_is_asked_by_redfish_to_switch_off_and_on(board: Redfish) -> None:
+def test_redfish_agent_powers_a_node_off_and_on(board: Redfish) -> None:
     if not shutil.which("fence_redfish"):
         pytest.skip("fence_redfish is missing")
     parameters = {"ip": "127.0.0.1", "ipport": str(board.server_port), "username": "admin", "password": "a secret"}
@@ -103,7 +103,7 @@ def test_a_board_is_asked_by_redfish_to_switch_off_and_on(board: Redfish) -> Non
     assert (board.resets, board.power, board.unexpected) == (["ForceOff", "On"], "On", [])
 
 
-def test_a_board_that_does_not_answer_is_told_by_the_cause_and_not_by_the_agents_last_line() -> None:
+def test_unreachable_bmc_is_reported_with_the_cause_instead_of_the_usage_hint() -> None:
     if not shutil.which("fence_redfish"):
         pytest.skip("fence_redfish is missing")
     with socket.socket() as closed:
@@ -127,7 +127,7 @@ echo "Chassis Power is $(cat {place}/power)"
 """
 
 
-def test_a_board_is_asked_by_ipmi_with_the_address_and_names_that_are_configured(tmp_path: Path) -> None:
+def test_ipmi_agent_uses_the_configured_address_and_credentials(tmp_path: Path) -> None:
     if not shutil.which("fence_ipmilan"):
         pytest.skip("fence_ipmilan is missing")
     (tmp_path / "ipmitool").write_text(IPMITOOL.format(place=tmp_path))
@@ -157,9 +157,7 @@ esac
 """
 
 
-def test_a_plugin_of_the_classic_stack_fences_by_its_own_command(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_cluster_glue_plugin_fences_a_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if not shutil.which("stonith"):
         pytest.skip("cluster-glue is missing")
     (tmp_path / "virsh").write_text(VIRSH.format(place=tmp_path))
@@ -194,7 +192,7 @@ done
 """
 
 
-def test_a_hypervisor_is_told_the_name_as_it_lists_it(tmp_path: Path) -> None:
+def test_virsh_agent_uses_the_hypervisors_spelling_of_the_node_name(tmp_path: Path) -> None:
     if not shutil.which("fence_virsh"):
         pytest.skip("fence_virsh is missing")
     (tmp_path / "ssh").write_text(HOST.format(place=tmp_path))

@@ -1,4 +1,4 @@
-"""A fencing that does not go as planned: nothing runs twice, everything runs in the end, and the log has the cause."""
+"""When fencing goes wrong, the cluster logs the cause and recovers without running a resource twice."""
 
 from collections.abc import Callable
 from typing import NamedTuple
@@ -38,7 +38,7 @@ FAULTS = (
 
 
 @pytest.mark.both_engines(seconds=50)
-def test_a_lost_node_is_recovered_from_whatever_happens_to_its_reset(make_cluster: ClusterMaker) -> None:
+def test_cluster_recovers_from_faults_during_fencing(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab
     lab["node1"].run(["cibadmin", "-C", "-o", "constraints", "-X", BACK])
@@ -75,7 +75,7 @@ def test_a_lost_node_is_recovered_from_whatever_happens_to_its_reset(make_cluste
         lab.start(["node2"])
 
 
-def test_a_member_that_a_device_only_claims_to_have_reset_ends_before_others_start_what_it_runs(
+def test_node_falsely_reported_as_fenced_goes_down_before_its_resources_fail_over(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2)

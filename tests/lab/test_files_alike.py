@@ -1,4 +1,4 @@
-"""A ha.cf that differs between nodes is told, and a node that goes leaves nothing in those of the others."""
+"""Differences in ha.cf between nodes are reported, and a removed node disappears from the other nodes' files."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def start(lab: Lab) -> str:
         "host/health/node_consistency.py",
     ),
 )
-def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
+def test_differences_are_reported_and_removed_nodes_leave_no_ucast_line() -> None:
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(NAMES) as lab:
@@ -82,7 +82,7 @@ def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
 
 
 @pytest.mark.long(seconds=45, watches=("heartbeat/file_changes.py",))
-def test_a_member_of_the_last_release_is_asked_and_told_with_the_others(tmp_path: Path) -> None:
+def test_check_and_node_removal_work_with_a_released_member(tmp_path: Path) -> None:
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")
     try:

@@ -1,4 +1,4 @@
-"""Filesystem when the disk or the server behind a mount is dead: it is seen, and it does not hold up a stop."""
+"""The Filesystem agent detects a failed disk, and a failed disk or file server does not block a stop."""
 
 import os
 import sys
@@ -25,7 +25,7 @@ def here(tmp_path: Path) -> Iterator[Room]:
 
 
 @needs_loops
-def test_a_disk_that_can_not_be_read_any_more_fails_the_monitor_that_reads_it(here: Room) -> None:
+def test_unreadable_disk_fails_the_read_monitor(here: Room) -> None:
     image = here.image()
     device = here.run(f"losetup --direct-io=on -f --show {image}").strip()
     parameters = {"device": device, "directory": str(here.mnt), "fstype": "ext4"}
@@ -40,7 +40,7 @@ def test_a_disk_that_can_not_be_read_any_more_fails_the_monitor_that_reads_it(he
 
 
 @needs_loops
-def test_a_disk_that_can_not_be_written_any_more_fails_the_monitor_that_writes(here: Room) -> None:
+def test_unwritable_disk_fails_the_write_monitor(here: Room) -> None:
     # the image promises more than its own disk holds
     (here.path / "small").mkdir()
     here.run(f"mount -t tmpfs -o size=8m small {here.path}/small")
@@ -56,7 +56,7 @@ def test_a_disk_that_can_not_be_written_any_more_fails_the_monitor_that_writes(h
 
 @needs_fuse
 @pytest.mark.parametrize("state", ["alive", "dead"])
-def test_only_a_dead_server_is_unmounted_by_force_and_nothing_hangs_on_it(here: Room, state: str) -> None:
+def test_unmount_is_forced_only_if_the_server_is_dead(here: Room, state: str) -> None:
     here.user(f"exec {sys.executable} {SERVER} {here.mnt} {state}")
     (here.path / "bin").mkdir()
     umount = here.path / "bin" / "umount"
@@ -72,7 +72,7 @@ def test_only_a_dead_server_is_unmounted_by_force_and_nothing_hangs_on_it(here: 
 
 
 @needs_fuse
-def test_a_process_that_hangs_on_a_dead_server_is_ended(here: Room) -> None:
+def test_stop_kills_a_process_that_hangs_on_a_dead_server(here: Room) -> None:
     here.user(f"exec {sys.executable} {SERVER} {here.mnt} dead")
     hanging = here.user(f"echo ready; exec ls {here.mnt}/x")
     parameters = {"device": "server:/export", "directory": str(here.mnt), "fstype": "fuse.lab"}
@@ -81,7 +81,7 @@ def test_a_process_that_hangs_on_a_dead_server_is_ended(here: Room) -> None:
 
 
 @needs_fuse
-def test_somebody_elses_dead_server_does_not_keep_a_stop_from_finding_the_users(here: Room) -> None:
+def test_unrelated_dead_mount_does_not_block_a_stop(here: Room) -> None:
     (here.path / "theirs").mkdir()
     here.user(f"exec {sys.executable} {SERVER} {here.path}/theirs dead")
     parameters = {"device": "t", "directory": str(here.mnt), "fstype": "tmpfs"}

@@ -1,7 +1,4 @@
-"""Filesystem beside Debian's agent of the same name: the same situations, and the answer of each.
-
-Where the answers differ, the reason stands beside ours.
-"""
+"""Compare the exit codes of Filesystem with those of Debian's agent. Each case that differs states the reason."""
 
 import os
 from collections.abc import Iterator
@@ -101,7 +98,7 @@ def here(tmp_path: Path) -> Iterator[Room]:
 
 @pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-def test_both_agents_in_the_same_situation(here: Room, provider: str, case: Case) -> None:
+def test_exit_codes_of_both_agents(here: Room, provider: str, case: Case) -> None:
     parameters = {"device": here.image(), "directory": str(here.mnt), "fstype": "ext4", "options": "loop"}
     label = f"t{os.getpid()}"
     parameters |= {name: value.format(path=here.path, label=label) for name, value in case.changed}
@@ -122,7 +119,7 @@ def test_both_agents_in_the_same_situation(here: Room, provider: str, case: Case
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
-def test_processes_that_keep_a_filesystem_busy_are_ended_by_the_stop(here: Room, provider: str) -> None:
+def test_stop_kills_processes_that_use_the_filesystem(here: Room, provider: str) -> None:
     # a fast stop asks for three seconds only
     parameters = {"device": "t", "directory": str(here.mnt), "fstype": "tmpfs", "fast_stop": "yes"}
     assert here.agent("start", parameters, provider=provider).code == 0
@@ -131,7 +128,7 @@ def test_processes_that_keep_a_filesystem_busy_are_ended_by_the_stop(here: Room,
     assert deaf.wait(5) == -9
 
 
-def test_a_busy_filesystem_whose_users_must_live_fails_its_stop_with_the_reason(here: Room) -> None:
+def test_stop_of_a_busy_filesystem_fails_without_force_unmount(here: Room) -> None:
     parameters = {"device": "t", "directory": str(here.mnt), "fstype": "tmpfs", "force_unmount": "false"}
     assert here.agent("start", parameters).code == 0
     user = here.user(f"cd {here.mnt}; {STAND}")

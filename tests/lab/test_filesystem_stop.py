@@ -1,4 +1,4 @@
-"""The stop of Filesystem on real mounts: nothing of the resource is in use afterwards, nothing else is touched."""
+"""Stopping a Filesystem resource releases its device completely and affects no other mount or process."""
 
 import os
 from collections.abc import Iterator
@@ -40,7 +40,7 @@ def disk(here: Room) -> dict[str, str]:
     ],
     ids=["a part elsewhere", "a second mount", "mounts below", "mounts below the part", "twice on one directory"],
 )
-def test_every_mount_of_the_device_goes(here: Room, disk: dict[str, str], more: str) -> None:
+def test_all_mounts_of_the_device_are_unmounted(here: Room, disk: dict[str, str], more: str) -> None:
     here.run(f"cd {here.path}; {more}")
     assert here.agent("stop", disk) == (0, "")
     assert here.mounts() == []
@@ -49,7 +49,7 @@ def test_every_mount_of_the_device_goes(here: Room, disk: dict[str, str], more: 
 
 @pytest.mark.parametrize("name", ["{path}/link", "UUID={uuid}", "-U {uuid}", "{device}"])
 @pytest.mark.parametrize(("kind", "size"), [("ext4", "16M"), ("xfs", "320M"), ("btrfs", "128M")])
-def test_what_is_left_of_a_device_is_found_by_any_of_its_names(here: Room, name: str, kind: str, size: str) -> None:
+def test_remaining_mounts_are_found_by_any_device_name(here: Room, name: str, kind: str, size: str) -> None:
     image = here.image(kind=kind, size=size)
     device = here.run(f"losetup -f --show {image}").strip()
     uuid = here.run(f"blkid -p -o value -s UUID {device}").strip()
@@ -67,7 +67,7 @@ def test_what_is_left_of_a_device_is_found_by_any_of_its_names(here: Room, name:
     assert here.mounts() == []
 
 
-def test_a_copy_in_another_mount_namespace_goes_and_its_process_stays(here: Room, disk: dict[str, str]) -> None:
+def test_mount_in_another_namespace_is_removed_without_killing_its_process(here: Room, disk: dict[str, str]) -> None:
     idle = here.user(STAND, *IN_ITS_OWN)
     assert here.agent("stop", disk) == (0, "")
     assert idle.poll() is None
@@ -78,7 +78,7 @@ def test_a_copy_in_another_mount_namespace_goes_and_its_process_stays(here: Room
 SANDBOX = ("unshare", "--user", "--map-root-user", "--mount", "--propagation", "unchanged")
 
 
-def test_copies_that_follow_ours_go_with_it(here: Room) -> None:
+def test_propagated_mounts_are_removed(here: Room) -> None:
     here.run("mount --make-rshared /")
     parameters = {"device": here.image(), "directory": str(here.mnt), "fstype": "ext4", "options": "loop"}
     assert here.agent("start", parameters).code == 0
@@ -88,7 +88,7 @@ def test_copies_that_follow_ours_go_with_it(here: Room) -> None:
     assert here.run(f"grep -l {here.mnt} /proc/[0-9]*/mountinfo || true") == ""
 
 
-def test_a_sandbox_whose_copy_can_not_be_taken_from_it_is_ended(here: Room, disk: dict[str, str]) -> None:
+def test_sandbox_with_a_locked_mount_is_killed(here: Room, disk: dict[str, str]) -> None:
     sandbox = here.user(STAND, *SANDBOX)
     kept = here.agent("stop", {**disk, "force_unmount": "false"}, timeout="1500")
     assert kept.code == 1
@@ -97,7 +97,7 @@ def test_a_sandbox_whose_copy_can_not_be_taken_from_it_is_ended(here: Room, disk
     assert sandbox.wait(5) == -15
 
 
-def test_a_process_that_works_in_another_mount_namespace_is_ended(here: Room, disk: dict[str, str]) -> None:
+def test_process_that_uses_the_filesystem_in_another_namespace_is_killed(here: Room, disk: dict[str, str]) -> None:
     seen = here.path / "seen"
     seen.mkdir()
     worker = here.user(f"mount --move {here.mnt} {seen}; cd {seen}; {STAND}", *IN_ITS_OWN)
@@ -106,7 +106,7 @@ def test_a_process_that_works_in_another_mount_namespace_is_ended(here: Room, di
     assert disk["device"] not in here.run("losetup --all")
 
 
-def test_a_container_whose_root_is_on_the_disk_is_ended(here: Room, disk: dict[str, str]) -> None:
+def test_container_whose_root_is_on_the_disk_is_killed(here: Room, disk: dict[str, str]) -> None:
     here.run(f"cd {here.mnt}; mkdir usr proc old; ln -s usr/bin usr/lib usr/lib64 .")
     enter = f"cd {here.mnt}; mount --bind /usr usr; mount --bind /proc proc; pivot_root . old; cd /; umount -l /old"
     inside = here.user(f"{enter}; {STAND}", *IN_ITS_OWN)
@@ -115,7 +115,7 @@ def test_a_container_whose_root_is_on_the_disk_is_ended(here: Room, disk: dict[s
     assert disk["device"] not in here.run("losetup --all")
 
 
-def test_the_machines_own_processes_are_never_ended_for_a_copy_that_is_stuck(here: Room, disk: dict[str, str]) -> None:
+def test_host_processes_are_not_killed_for_a_stuck_mount(here: Room, disk: dict[str, str]) -> None:
     # the cluster has mounts of its own, and in the machine's the disk lies below something else
     cluster = here.user(STAND, *IN_ITS_OWN)
     here.run(f"mount -t tmpfs above {here.path}; mkdir {here.mnt}")
@@ -127,7 +127,7 @@ def test_the_machines_own_processes_are_never_ended_for_a_copy_that_is_stuck(her
     assert cluster.poll() is None
 
 
-def test_what_was_detached_lazily_is_still_in_use_until_its_users_are_gone(here: Room, disk: dict[str, str]) -> None:
+def test_lazily_unmounted_filesystem_is_in_use_until_its_processes_exit(here: Room, disk: dict[str, str]) -> None:
     user = here.user(f"cd {here.mnt}; {STAND}")
     here.run(f"umount -l {here.mnt}")
     kept = here.agent("stop", {**disk, "force_unmount": "false"}, timeout="1000")
@@ -150,7 +150,9 @@ def test_what_was_detached_lazily_is_still_in_use_until_its_users_are_gone(here:
     ],
     ids=["a loop device", "an overlay"],
 )
-def test_what_is_no_process_is_named(here: Room, disk: dict[str, str], more: str, reason: str) -> None:
+def test_loop_devices_and_overlays_that_block_a_stop_are_reported(
+    here: Room, disk: dict[str, str], more: str, reason: str
+) -> None:
     said = here.run(f"cd {here.path}; {more}").strip()
     result = here.agent("stop", disk, timeout="2000")
     assert result.code == 1
@@ -170,7 +172,7 @@ def test_another_filesystem_on_the_directory_is_left_alone_with_its_users(here: 
     assert user.poll() is None
 
 
-def test_a_mount_below_somebody_elses_is_no_good_stop(here: Room, disk: dict[str, str]) -> None:
+def test_stop_fails_if_another_mount_covers_the_filesystem(here: Room, disk: dict[str, str]) -> None:
     here.run(f"mount -t tmpfs theirs {here.mnt}")
     result = here.agent("stop", disk, timeout="1000")
     assert result.code == 1
@@ -178,7 +180,7 @@ def test_a_mount_below_somebody_elses_is_no_good_stop(here: Room, disk: dict[str
     assert here.mounts() == [str(here.mnt)] * 2
 
 
-def test_who_stands_in_the_directory_below_the_mount_is_no_user(here: Room) -> None:
+def test_process_in_the_covered_mount_point_is_not_killed(here: Room) -> None:
     bystander = here.user(f"cd {here.mnt}; {STAND}")
     parameters = {"device": here.image(), "directory": str(here.mnt), "fstype": "ext4", "options": "loop"}
     assert here.agent("start", parameters).code == 0
@@ -188,7 +190,7 @@ def test_who_stands_in_the_directory_below_the_mount_is_no_user(here: Room) -> N
     assert bystander.poll() is None
 
 
-def test_the_other_subvolume_of_one_btrfs_stays(here: Room) -> None:
+def test_other_btrfs_subvolume_stays_mounted(here: Room) -> None:
     image = here.image("pool.img", "btrfs", "128M")
     here.run(f"mount -o loop {image} {here.mnt}; cd {here.mnt}; btrfs subvolume create a; btrfs subvolume create b")
     device = here.run(f"findmnt -no SOURCE {here.mnt}").strip()
@@ -207,7 +209,7 @@ def test_the_other_subvolume_of_one_btrfs_stays(here: Room) -> None:
     assert here.agent("stop", other) == (0, "")
 
 
-def test_a_process_has_half_of_the_time_to_end_by_itself(here: Room, disk: dict[str, str]) -> None:
+def test_process_gets_half_of_the_timeout_before_sigkill(here: Room, disk: dict[str, str]) -> None:
     # it needs a second and a half, with the help of a process that stands there too
     slow = here.user(f"trap 'sleep 1.5; echo saved >{here.path}/result; exit 3' TERM; cd {here.mnt}; echo ready; "
                      "while :; do sleep 0.1 || :; done")  # fmt: skip

@@ -1,4 +1,4 @@
-"""From bare machines to a cluster, as people type it: a first node, others that join, one that is replaced or moves."""
+"""Create a cluster with `init` and `join`, then replace, readdress and remove nodes."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def is_online(node: Node, names: str) -> bool:
 
 
 @pytest.mark.long(seconds=65, watches=("host/joining/", "packages/"))
-def test_machines_with_nothing_become_a_cluster_by_one_line_each() -> None:
+def test_init_join_replace_readdress_and_remove_nodes() -> None:
     with Lab.create(["node1", "node2", "node3"]) as lab:
         lab.boot()
         first, second, third = lab.nodes.values()

@@ -1,4 +1,4 @@
-"""Three usual kinds of cluster.conf, imported into a running cluster, and the crash that each is there for."""
+"""Import typical cluster.conf files into a running cluster, and test recovery with each."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def crash(cluster: TestCluster, node: str, script: str) -> None:
     cluster.lab[node].run(["sh", "-c", f"kill -9 {pid_of(cluster, node, script)}"])
 
 
-def test_a_database_on_a_shared_disk_outlives_its_node_and_goes_home(make_cluster: ClusterMaker) -> None:
+def test_database_on_a_shared_disk_fails_over_and_back(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab, address = cluster.lab, address_in(cluster)
     disk = lab.shared_disk(content="rows")
@@ -95,7 +95,7 @@ def test_a_database_on_a_shared_disk_outlives_its_node_and_goes_home(make_cluste
     assert lab.at_once(lambda node: node.mounted(disk)) == ["node2"]
 
 
-def test_a_broker_on_each_node_and_one_primary_that_is_relocated(make_cluster: ClusterMaker) -> None:
+def test_brokers_restart_in_place_and_the_primary_is_relocated(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(3, start=False)
     lab, address = cluster.lab, address_in(cluster)
     domains = "".join(domain(name, 'restricted="1"', name) for name in cluster.names)
@@ -128,7 +128,7 @@ def test_a_broker_on_each_node_and_one_primary_that_is_relocated(make_cluster: C
     assert pid_of(cluster, third, "broker") == before[third]
 
 
-def test_a_front_end_is_restarted_in_place_and_stays_where_it_went(make_cluster: ClusterMaker) -> None:
+def test_front_end_restarts_in_place_and_does_not_fail_back(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab, address = cluster.lab, address_in(cluster)
     manager = f"""<failoverdomains>{domain("both", 'ordered="1" nofailback="1"', "node2", "node1")}</failoverdomains>
@@ -152,7 +152,7 @@ def test_a_front_end_is_restarted_in_place_and_stays_where_it_went(make_cluster:
     assert lab.at_once(lambda node: node.has_address(address)) == ["node1"]
 
 
-def test_a_service_leaves_a_node_whose_heuristic_fails_and_one_whose_link_is_lost(make_cluster: ClusterMaker) -> None:
+def test_service_moves_when_a_heuristic_or_link_fails(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab = cluster.lab
     manager = f"""<failoverdomains>{domain("home", 'ordered="1"', "node2", "node1")}</failoverdomains>

@@ -1,4 +1,4 @@
-"""Machines go down and come back in every way that people have, while a client asks for the page all the time."""
+"""Resources stop in order and fail over for every way of shutting down, rebooting or updating a node."""
 
 import shutil
 import subprocess
@@ -204,7 +204,7 @@ def update_and_go_down(watch: Watch) -> None:
 
 
 @pytest.mark.long(seconds=200, watches=(*WATCHED, "heartbeat/command.py"))
-def test_nodes_of_init_and_join_go_down_in_order_in_every_way() -> None:
+def test_new_nodes_stop_resources_in_order_for_each_kind_of_shutdown() -> None:
     with cluster(2, packages=["pcs"], units=UNITS) as site, watched(site) as watch:
         give_script(site)
         site.configure(CONFIGURATION)
@@ -214,7 +214,7 @@ def test_nodes_of_init_and_join_go_down_in_order_in_every_way() -> None:
 
 
 @pytest.mark.long(seconds=90, watches=WATCHED)
-def test_nodes_go_down_in_order_by_a_soft_reboot() -> None:
+def test_soft_reboot_stops_resources_in_order() -> None:
     # What the lab has mounted is a machine's one disk, and stays. The next systemd gets no arguments.
     kept = {"mount.d/kept.conf": "[Unit]\nDefaultDependencies=no\n"}
     with machines(2, units={**UNITS, **kept}) as site, watched(site) as watch:
@@ -251,7 +251,7 @@ def test_an_unattended_update_moves_nothing_and_disables_no_node() -> None:
 @pytest.mark.skipif(
     not (shutil.which("pacemakerd") and shutil.which("corosync")), reason="needs Pacemaker and Corosync"
 )
-def test_adopted_nodes_go_down_in_order() -> None:
+def test_adopted_nodes_stop_resources_in_order() -> None:
     with machines(2, packages=["crmsh"], units=UNITS) as site, watched(site) as watch:
         give_script(site)
         nodes = "".join(
@@ -281,7 +281,7 @@ systemctl enable --now corosync pacemaker""")
 
 
 @pytest.mark.long(seconds=120, watches=WATCHED)
-def test_nodes_of_the_release_go_down_in_order_once_the_package_is_updated() -> None:
+def test_released_nodes_stop_resources_in_order_after_a_package_upgrade() -> None:
     with machines(2, units=UNITS) as site, watched(site) as watch:
         give_script(site)
         site.install(package=debian_package.of_release())

@@ -1,4 +1,4 @@
-"""Links as ha.cf names them, between two network namespaces with two cables: multicast, broadcast, and a cut."""
+"""Test unicast, multicast and broadcast links between two network namespaces that share two networks."""
 
 import os
 import re
@@ -168,7 +168,7 @@ def test_two_nodes_find_each_other_over_one_link_of_each_kind(cabled: Cabled, li
     ["mcast eth0 225.0.100.1 694 1 0", "bcast eth0", "ucast eth0 10.98.0.1\nucast eth0 10.98.0.2"],
     ids=["mcast", "bcast", "ucast"],
 )
-def test_a_service_address_with_a_narrower_mask_does_not_become_the_nodes_own(cabled, link):
+def test_virtual_ip_with_a_longer_prefix_is_not_used_as_the_node_address(cabled, link):
     for number, namespace in enumerate(cabled.namespaces):
         ip("-n", namespace, "addr", "add", f"10.98.0.{50 + number}/25", "dev", "eth0")
     cabled.start(f"udpport 694\n{link}\n")
@@ -176,7 +176,7 @@ def test_a_service_address_with_a_narrower_mask_does_not_become_the_nodes_own(ca
         wait_for("a message", lambda n=number, o=other: re.search(rf"delivered {o} \d+ 5\n", cabled.told(n)))
 
 
-def test_a_cut_link_changes_no_view_and_loses_no_message_while_another_one_works(cabled: Cabled) -> None:
+def test_losing_one_of_two_links_loses_no_member_or_message(cabled: Cabled) -> None:
     cabled.start("mcast eth0 225.0.100.1 694 1 0\nudpport 695\nbcast eth1\n", **{TICK_VARIABLE: "5"})
     wait_for("messages", lambda: cabled.counted(1) >= 50 and cabled.counted(2) >= 50)
     for device, name in (("eth0", "mcast eth0 225.0.100.1"), ("eth1", "bcast eth1")) * 2:
@@ -192,7 +192,7 @@ def test_a_cut_link_changes_no_view_and_loses_no_message_while_another_one_works
         assert cabled.told(number).count("ViewLost") == 0
 
 
-def test_both_links_cut_and_healed_end_in_one_view_again(cabled: Cabled) -> None:
+def test_membership_merges_after_both_links_recover(cabled: Cabled) -> None:
     cabled.start("mcast eth0 225.0.100.1 694 1 0\nbcast eth1\n")
     wait_for("a view of both", lambda: cabled.view(2) == ("node1", "node2"))
     for device in ("eth0", "eth1"):
@@ -204,7 +204,7 @@ def test_both_links_cut_and_healed_end_in_one_view_again(cabled: Cabled) -> None
     wait_for("a view of both", lambda: cabled.view(1) == cabled.view(2) == ("node1", "node2"))
 
 
-def test_an_interface_that_is_taken_away_and_made_anew_is_used_again(cabled: Cabled) -> None:
+def test_recreated_interface_is_used_again(cabled: Cabled) -> None:
     cabled.start("mcast eth0 225.0.100.1 694 1 0\nbcast eth1\n")
     wait_for("both links", lambda: len(cabled.links(1)) == 2 and all(cabled.links(1).values()))
     wait_for("a view of both", lambda: cabled.view(2) == ("node1", "node2"))

@@ -1,4 +1,4 @@
-"""Init scripts that hand their service to a real systemd, Debian's own among them: the cluster judges by what runs."""
+"""For init scripts that delegate to systemd, the cluster reports the actual state of the service."""
 
 import re
 from collections.abc import Iterator
@@ -100,9 +100,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
 
 @pytest.mark.long(seconds=12, watches=WATCHES)
 @pytest.mark.parametrize("name", AGENTS)
-def test_a_service_of_debian_that_is_killed_is_recovered_and_one_that_is_masked_fails(
-    machine: Machine, name: str
-) -> None:
+def test_killed_service_is_recovered_and_masked_service_fails(machine: Machine, name: str) -> None:
     script = AGENTS[name].partition(":")[2]
     add(machine, name, AGENTS[name])
     wait_told(machine, rf"\b{name}\s.*Started node1")
@@ -120,7 +118,7 @@ def test_a_service_of_debian_that_is_killed_is_recovered_and_one_that_is_masked_
 
 @pytest.mark.long(seconds=15, watches=WATCHES)
 @pytest.mark.parametrize("name", ["nginx", "apache"])
-def test_a_unit_that_an_update_has_renamed_is_judged_by_its_script(machine: Machine, name: str) -> None:
+def test_renamed_unit_is_monitored_through_its_init_script(machine: Machine, name: str) -> None:
     unit = UNITS[name]
     add(machine, name, f"systemd:{unit}")
     wait_told(machine, rf"{name}\s.*Started node1")
@@ -142,7 +140,7 @@ def test_a_unit_that_an_update_has_renamed_is_judged_by_its_script(machine: Mach
 
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
-def test_a_script_without_a_unit_says_itself_whether_it_runs(machine: Machine) -> None:
+def test_script_without_a_unit_is_monitored_with_its_status_action(machine: Machine) -> None:
     install(machine, "old", WITHOUT_UNIT)
     add(machine, "old", "lsb:old")
     wait_told(machine, "the service is not installed")
@@ -157,7 +155,7 @@ def test_a_script_without_a_unit_says_itself_whether_it_runs(machine: Machine) -
 
 
 @pytest.mark.long(seconds=10, watches=WATCHES)
-def test_a_unit_is_stopped_although_the_name_has_gone_that_it_was_started_by(machine: Machine) -> None:
+def test_unit_is_stopped_after_its_alias_is_removed(machine: Machine) -> None:
     sh(machine, "ln -s web.service /etc/systemd/system/www.service; systemctl daemon-reload")
     add(machine, "www", "systemd:www")
     wait_told(machine, r"www\s.*Started node1")
@@ -168,7 +166,7 @@ def test_a_unit_is_stopped_although_the_name_has_gone_that_it_was_started_by(mac
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
 @pytest.mark.parametrize("is_found", [False, True], ids=["started", "found running"])
-def test_at_a_shutdown_the_cluster_stops_them_in_its_own_order(tmp_path: Path, is_found: bool) -> None:
+def test_shutdown_stops_services_in_the_clusters_order(tmp_path: Path, is_found: bool) -> None:
     """What is found running was started as earlier versions and the classic Heartbeat do it: by the script."""
     logged = LOGGED.format("db", 0).replace("ExecStart=/bin/sleep infinity", "")
     machine = Machine(tmp_path, {"app.service": LOGGED.format("app", 2), f"{DATABASE}.service.d/logged.conf": logged})

@@ -1,4 +1,4 @@
-"""Whole clusters on networks of IPv6, as people type it; and the way there beside a member that knows only IPv4."""
+"""Test clusters on IPv6 networks, and the migration to IPv6 with a member that supports only IPv4."""
 
 from pathlib import Path
 
@@ -42,7 +42,7 @@ def take(node: Node, ha_cf: str) -> None:
 
 @pytest.mark.long(seconds=25, watches=WATCHES)
 @pytest.mark.parametrize("network", ["fd00:20::", "fe80::"], ids=["global", "link-local"])
-def test_machines_without_ipv4_become_a_cluster_and_hear_of_a_way_that_shrinks(network: str) -> None:
+def test_ipv6_only_cluster_forms_and_reports_an_mtu_problem(network: str) -> None:
     with Lab.create(["node1", "node2"]) as lab:
         lab.boot()
         give_ipv6(lab, network)
@@ -76,7 +76,7 @@ def test_machines_without_ipv4_become_a_cluster_and_hear_of_a_way_that_shrinks(n
         assert f"{network}2" not in first.file(HA_CF).read_text()
 
 
-def test_names_ping_addresses_and_the_arbiter_are_of_ipv6() -> None:
+def test_host_names_ping_addresses_and_the_arbiter_work_over_ipv6() -> None:
     with Lab.create(["node1", "node2", "third"]) as lab:
         links = f"ucast {INTERFACE} node1\nucast {INTERFACE} node2\n"
         more = f"ping third fe80::3%{INTERFACE} fd00:20::99\narbiter third\nnode node1 node2\n"
@@ -115,7 +115,7 @@ def test_names_ping_addresses_and_the_arbiter_are_of_ipv6() -> None:
 
 
 @pytest.mark.long(seconds=20, watches=(*WATCHES, "heartbeat/preflight_checks.py"))
-def test_the_last_ipv4_link_goes_only_after_the_last_released_member(tmp_path: Path) -> None:
+def test_last_ipv4_link_cannot_be_removed_while_a_member_lacks_ipv6(tmp_path: Path) -> None:
     try:
         commands = released.make(tmp_path, released.EARLY_RELEASES[-1])
     except released.NotInHistory as error:

@@ -1,4 +1,4 @@
-"""Links of IPv6, both families at once, and ways that lose large packets: between two namespaces with two cables."""
+"""Test IPv6 links, dual-stack links and MTU black holes between two network namespaces."""
 
 import os
 import re
@@ -90,7 +90,7 @@ def as_on_a_wire(cabled: Cabled) -> None:
     ],
     ids=["ucast", "link-local", "mcast", "routed mcast"],
 )
-def test_two_nodes_talk_without_ipv4_and_one_is_spoken_for_after_its_death(cabled: Cabled, link: str) -> None:
+def test_messages_and_crash_announcements_work_without_ipv4(cabled: Cabled, link: str) -> None:
     give_ipv6(cabled)
     cabled.start(link)
     for number, other in ((1, "node2"), (2, "node1")):
@@ -103,14 +103,14 @@ def test_two_nodes_talk_without_ipv4_and_one_is_spoken_for_after_its_death(cable
     assert "network.refused" not in log(cabled, 1)
 
 
-def test_a_machine_that_may_bind_any_address_does_not_take_its_peers_for_its_own(cabled: Cabled) -> None:
+def test_ip_nonlocal_bind_does_not_make_peer_addresses_local(cabled: Cabled) -> None:
     asked = "from heartbeat.network.interfaces import is_local; print(is_local('10.98.0.1'), is_local('10.98.0.2'))"
     inside(cabled, 1, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind")
 
     assert inside(cabled, 1, sys.executable, "-c", asked) == "True False\n"
 
 
-def test_an_address_that_the_kernel_would_rather_send_from_does_not_become_the_nodes_own(cabled: Cabled) -> None:
+def test_kernels_preferred_source_address_is_not_used_as_the_node_address(cabled: Cabled) -> None:
     give_ipv6(cabled)
     for number, namespace in enumerate(cabled.namespaces, start=1):
         ip("-n", namespace, "addr", "add", f"fd98::5{number}/64", "dev", "eth0", "nodad")
@@ -150,7 +150,7 @@ def test_either_link_is_cut_without_the_loss_of_a_member_or_a_message(cabled, li
     [(UCAST4, "ucast eth0"), ("mcast eth0 ff12::694 694 1 0\n", "mcast eth0 ff12::694")],
     ids=["IPv4", "IPv6"],
 )
-def test_the_only_link_loses_large_packets_in_one_direction_and_messages_go_on(cabled, link, name) -> None:
+def test_messages_get_through_a_one_way_mtu_black_hole(cabled, link, name) -> None:
     give_ipv6(cabled, keep_ipv4=True)
     as_on_a_wire(cabled)
     cabled.start(link, **{TICK_VARIABLE: "20"})
@@ -172,7 +172,7 @@ def test_the_only_link_loses_large_packets_in_one_direction_and_messages_go_on(c
     nothing_was_lost(cabled)
 
 
-def test_streams_leave_a_narrow_link_for_one_that_works(cabled: Cabled) -> None:
+def test_streams_move_off_a_link_with_an_mtu_problem(cabled: Cabled) -> None:
     give_ipv6(cabled)
     as_on_a_wire(cabled)
     drop(cabled, 2, "", "eth1")
@@ -191,7 +191,7 @@ def test_streams_leave_a_narrow_link_for_one_that_works(cabled: Cabled) -> None:
     nothing_was_lost(cabled)
 
 
-def test_a_router_that_says_what_it_carries_does_not_hide_it(cabled: Cabled) -> None:
+def test_path_mtu_discovery_does_not_hide_an_mtu_problem(cabled: Cabled) -> None:
     """The kernel would cut packets by itself from then on."""
     router = f"{cabled.namespaces[0]}r"
     ip("netns", "add", router)
@@ -239,7 +239,7 @@ def test_a_router_that_says_what_it_carries_does_not_hide_it(cabled: Cabled) -> 
         ip("netns", "del", router)
 
 
-def test_an_interface_that_is_made_anew_carries_streams_again(cabled: Cabled) -> None:
+def test_recreated_interface_carries_streams_again(cabled: Cabled) -> None:
     give_ipv6(cabled)
     cabled.start("ucast eth0 fe80::1\nucast eth0 fe80::2\nmcast eth1 ff12::694 694 1 0\n", **{TICK_VARIABLE: "20"})
     wait_for("a stream beside each link", lambda: streams(cabled) == 2)

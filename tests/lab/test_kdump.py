@@ -1,4 +1,4 @@
-"""The real fence_kdump as first level: a node that writes its dump is left alone, a silent one is reset."""
+"""With fence_kdump as the first fencing level, a node is reset unless it is writing a crash dump."""
 
 import re
 import shlex
@@ -57,7 +57,7 @@ def test_a_node_that_writes_its_dump_is_not_reset(site: BareSite) -> None:
     assert site.lab.fencing_requests == 0
 
 
-def test_a_silent_node_is_reset_by_the_second_level_whoever_else_sends(site: BareSite) -> None:
+def test_silent_node_is_reset_although_another_host_sends_kdump_messages(site: BareSite) -> None:
     site.lab.client.boot()
     site.lab.power_cut("n1")
     with site.lab.client.spawn(["/usr/libexec/fence-agents/fence_kdump_send", "-i", "1", site.lab["n2"].address]):
@@ -69,7 +69,7 @@ def test_a_silent_node_is_reset_by_the_second_level_whoever_else_sends(site: Bar
     site.assert_nothing_failed("n2")
 
 
-def test_only_a_crash_kernel_sends() -> None:
+def test_only_a_crash_kernel_sends_kdump_messages() -> None:
     """The unit comes with the one that writes the dump. If a node that runs sent, services would run twice."""
     dumping = {"kdump-tools-dump.service": "[Service]\nType=oneshot\nExecStart=true\n"}
     with debian_site.machines(1, packages=("fence-agents",), units=dumping) as machine:

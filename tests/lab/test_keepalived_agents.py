@@ -1,4 +1,4 @@
-"""The agents track, routing, vmac and ipvs on a kernel, each in namespaces of its own."""
+"""Test the track, routing, vmac and ipvs agents in private namespaces."""
 
 import os
 import shutil
@@ -41,7 +41,7 @@ def look(here: Room, action: str = "monitor", interval: str = "1000", **paramete
     return (here.path / "told").read_text().strip().removeprefix("--").removeprefix("update=")
 
 
-def test_a_script_counts_after_so_many_looks_in_a_row_and_only_news_are_told(here: Room) -> None:
+def test_track_applies_rise_and_fall_and_reports_only_changes(here: Room) -> None:
     given = {"script": f"test -e '{here.path}/all well'", "rise": "2", "fall": "3"}
     told = [look(here, "start", **given)]
     for good in (1, 0, 1, 1, 0, 0, 0):
@@ -68,11 +68,11 @@ def test_a_script_counts_after_so_many_looks_in_a_row_and_only_news_are_told(her
         ({"file": "/no/such/file", "missing": "3", "multiplier": "-100"}, "-300"),
     ],
 )
-def test_what_the_first_look_finds(here: Room, given: dict[str, str], value: str) -> None:
+def test_track_reports_the_initial_value(here: Room, given: dict[str, str], value: str) -> None:
     assert look(here, "start", **given) == value
 
 
-def test_routes_and_rules_come_once_and_go_without_those_of_the_machine(here: Room) -> None:
+def test_routing_start_is_idempotent_and_stop_keeps_the_hosts_routes(here: Room) -> None:
     given = {
         "routes": "default via 192.0.2.2; 10.1.0.0/16 nexthop via 192.0.2.2 nexthop via 192.0.2.3; fd00::/8 dev eth0",
         "rules": "from 192.0.2.10 table 7 preference 9; inet6 fwmark 1 table 7 preference 9",
@@ -91,7 +91,9 @@ def test_routes_and_rules_come_once_and_go_without_those_of_the_machine(here: Ro
 
 @pytest.mark.parametrize("witness", ["192.0.2.2", "2001:db8::2"])
 @pytest.mark.parametrize("direction", ["ingress", "egress"])
-def test_a_start_tells_a_swallowed_hardware_address_from_silence(here: Room, witness: str, direction: str) -> None:
+def test_vmac_distinguishes_a_filtered_mac_address_from_a_silent_neighbour(
+    here: Room, witness: str, direction: str
+) -> None:
     def start(asked: str) -> Result:
         result = here.agent("start", {**VMAC, "witnesses": asked}, type="vmac", timeout="4000")
         assert here.agent("stop", VMAC, type="vmac").code == 0
@@ -108,13 +110,13 @@ def test_a_start_tells_a_swallowed_hardware_address_from_silence(here: Room, wit
     assert start(f"{witness}0") == Result(0, "")
 
 
-def test_an_interface_of_somebody_else_is_left_alone(here: Room) -> None:
+def test_vmac_does_not_change_an_unrelated_interface(here: Room) -> None:
     given = {**VMAC, "name": "eth0"}
     assert [here.agent(action, given, type="vmac").code for action in ("monitor", "start", "stop")] == [7, 1, 0]
     assert "192.0.2.1/24" in here.run("ip address show dev eth0")
 
 
-def test_a_kernel_without_ipvs_is_named(here: Room) -> None:
+def test_missing_ipvs_support_is_reported(here: Room) -> None:
     if os.path.exists("/lib/modules") or os.path.exists("/proc/net/ip_vs") or not shutil.which("keepalived"):
         pytest.skip("needs keepalived, and a kernel without IPVS")
     given = {"config": str(here.path / "ipvs.conf")}

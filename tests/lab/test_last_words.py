@@ -1,4 +1,4 @@
-"""A node whose heartbeat died alone, where nothing fences: the others start nothing that it has not stopped."""
+"""If the heartbeat daemon dies and fencing is disabled, resources fail over only after the node has stopped them."""
 
 import os
 import signal
@@ -14,7 +14,7 @@ STOP_S = 2.5
 
 
 @pytest.mark.both_engines(seconds=15)
-def test_services_move_when_they_are_stopped_and_not_when_deadtime_is_over(make_cluster: ClusterMaker) -> None:
+def test_failover_waits_for_stops_that_take_longer_than_deadtime(make_cluster: ClusterMaker) -> None:
     """That nothing was active twice is what the cluster's maker checks at the end."""
     cluster = make_cluster(2, fencing=False, start=False)
     for node in cluster.lab.nodes.values():

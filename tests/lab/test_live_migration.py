@@ -1,4 +1,4 @@
-"""A guest that has been there and back migrates again between real daemons, and an administrator interferes."""
+"""Live migration between real nodes leaves the guest on one node, even if it is interrupted or fails."""
 
 import pytest
 
@@ -77,7 +77,7 @@ class Hosts:
     watches=("pengine/status/migration_history.py", "pengine/transition/migration_announcements.py", "crmd/recorded/"),
 )
 @pytest.mark.parametrize("target", ["of today", "released"])
-def test_a_live_migration_ends_in_one_place(target, tmp_path, request):
+def test_guest_runs_on_exactly_one_node_after_each_migration(target, tmp_path, request):
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")
     (tmp_path / "Guest").write_text(AGENT)

@@ -1,4 +1,4 @@
-"""What is done on a node of the lab changes nothing of the machine."""
+"""Commands on a lab node do not modify the host."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def listing(trace: str) -> list[str]:
     return [place for place in PLACES if Path(place, trace).exists()]
 
 
-def test_what_a_node_writes_is_its_own_or_refused(lab: Lab) -> None:
+def test_writes_on_a_node_are_private_or_rejected(lab: Lab) -> None:
     trace = f"lab-{uuid.uuid4().hex}"
     assert listing(trace) == []
     for node in (lab["node1"], lab.client):

@@ -1,4 +1,4 @@
-"""Stopping the cluster's software under services that are not managed: they go on, and run nowhere twice."""
+"""Unmanaged resources keep running when the cluster software stops, and are not started a second time."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def set_maintenance(cluster: TestCluster, value: str, *, on: str) -> None:
 
 
 @pytest.mark.both_engines(seconds=12)
-def test_services_in_maintenance_go_on_while_the_software_is_restarted(make_cluster: ClusterMaker) -> None:
+def test_resources_in_maintenance_survive_a_cluster_restart(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.lab["node1"]
     before = {name: starts(read(cluster.lab.journal), name) for name in RESOURCES}
@@ -42,7 +42,7 @@ def test_services_in_maintenance_go_on_while_the_software_is_restarted(make_clus
 
 
 @pytest.mark.both_engines(seconds=12)
-def test_without_fencing_what_was_left_running_is_started_nowhere_else(make_cluster: ClusterMaker) -> None:
+def test_without_fencing_resources_left_running_are_not_started_elsewhere(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, fencing=False)
     here = running_on(cluster, "node1")
     assert {"one", "two"} <= here
@@ -63,7 +63,7 @@ def test_without_fencing_what_was_left_running_is_started_nowhere_else(make_clus
     assert "left-running" not in cluster.lab["node2"].run(["crm", "configure", "show"]).stdout
 
 
-def test_a_person_can_say_that_the_node_is_off(make_cluster: ClusterMaker) -> None:
+def test_manual_confirmation_releases_resources_left_running(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, fencing=False)
     cluster.lab["node2"].run(["crm", "resource", "unmanage", "service"])
     cluster.lab["node1"].stop()

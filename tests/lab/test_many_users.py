@@ -1,4 +1,4 @@
-"""Several users of one cluster: none shuts out the others, and it is written down who did what."""
+"""One user cannot lock out the others, and the audit log attributes each change to its user."""
 
 import re
 import subprocess
@@ -52,7 +52,7 @@ def log_of(node: Node, event: str) -> list[str]:
     return [line for line in text.splitlines() if f"[{event} " in line]
 
 
-def test_who_holds_all_connections_stops_neither_root_nor_agents(make_cluster: ClusterMaker) -> None:
+def test_connection_exhaustion_blocks_neither_root_nor_agents(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(2).lab
     node = lab["node1"]
     if node.directories().crmd_socket.stat().st_gid == 0:
@@ -70,7 +70,7 @@ def test_who_holds_all_connections_stops_neither_root_nor_agents(make_cluster: C
     assert re.search(rf"uid{READER} .* door=crmd.socket uid={READER} pid=\d+ program=", line)
 
 
-def test_log_and_history_tell_who_did_it(make_cluster: ClusterMaker) -> None:
+def test_log_and_history_record_the_user(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(2).lab
     first, second = lab["node1"], lab["node2"]
     said(second, "crm resource move three node1")

@@ -1,4 +1,4 @@
-"""The agent nfsnotify with the real sm-notify. With a real server and client: test_wizards_with_kernels.py."""
+"""Test the nfsnotify agent with the real sm-notify. test_wizards_with_kernels.py adds a real server and client."""
 
 import os
 import shutil
@@ -37,7 +37,7 @@ print(*sorted(seen))
 """
 
 
-def test_clients_are_called_from_each_address_until_the_stop_and_are_not_forgotten(tmp_path: Path) -> None:
+def test_clients_are_notified_from_each_address_and_their_records_survive_a_stop(tmp_path: Path) -> None:
     (tmp_path / "callers.py").write_text(CALLERS)
     parameters = {"source_host": "192.0.2.10,192.0.2.11"}
     with room(tmp_path) as place:

@@ -1,8 +1,8 @@
-"""Faults as somebody meets them at night: `crm cluster health` and at most two more commands lead to the cause.
+"""`crm cluster health` and at most two further commands identify the cause of common faults.
 
-Each fault is made, looked at and mended, one after the other in one cluster. What is to be read stands in `night.txt`,
-and for real services in `night_services.txt`. What was printed is in the error of a test that fails, and is added to
-the file that PACEKEEPER_TRANSCRIPT names.
+The faults are injected, diagnosed and repaired in sequence in one cluster. night.txt and night_services.txt hold the
+expected output. The actual output appears in the test failure, and is appended to the file that
+PACEKEEPER_TRANSCRIPT names.
 """
 
 import os
@@ -196,7 +196,7 @@ def night() -> Iterator[Night]:
 
 
 @pytest.mark.long(seconds=80, watches=("manage/status/health.py", "manage/status/finding", "tests/lab/night.txt"))
-def test_each_fault_is_found_with_health_and_what_it_points_to(night: Night) -> None:
+def test_health_and_its_suggested_commands_identify_each_fault(night: Night) -> None:
     lab, look, fault = night.lab, night.look, night.fault
     first, second = lab["node1"], lab["node2"]
     assert isinstance(second, TwoCables)
@@ -274,7 +274,7 @@ def test_each_fault_is_found_with_health_and_what_it_points_to(night: Night) -> 
 
 @pytest.mark.skipif(not FULL, reason="the words are tested without a cluster; this tries them with `./run test --full`")
 @pytest.mark.skipif(not all(map(shutil.which, ("nginx", "apache2"))), reason="Debian: apt-get install nginx apache2")
-def test_services_that_fail_without_fencing_are_found_with_the_words_of_their_agents(night: Night) -> None:
+def test_service_failures_without_fencing_are_reported_with_the_agents_reason(night: Night) -> None:
     lab, look, fault = night.lab, night.look, night.fault
     night.expected = expectations(SERVICES.read_text())
     first = lab["node1"]

@@ -1,5 +1,4 @@
-"""Faults of a night with Debian's apache and PostgreSQL under a real systemd: `crm cluster health` names each, and
-what it advises mends it. Those that need no such machine are in test_night.py and test_one_truth.py."""
+"""`crm cluster health` identifies faults of Debian's Apache and PostgreSQL under systemd, and its advice works."""
 
 import re
 from collections.abc import Iterator

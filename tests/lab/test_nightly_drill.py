@@ -1,4 +1,4 @@
-"""The nightly drill in a real cluster, whose DC is another one in the second night."""
+"""Test the nightly drill in a real cluster whose DC changes between two runs."""
 
 from __future__ import annotations
 
@@ -35,7 +35,9 @@ def night(lab: Lab, on: str, keepers: list[str]) -> dict:
     return kept(lab, keepers[0])
 
 
-def test_the_next_dc_tells_once_which_change_made_an_answer_worse(make_cluster: ClusterMaker, tmp_path: Path) -> None:
+def test_new_dc_alerts_once_about_the_change_that_caused_a_regression(
+    make_cluster: ClusterMaker, tmp_path: Path
+) -> None:
     cluster = make_cluster(3)
     lab = cluster.lab
     for name in cluster.names:
@@ -87,7 +89,7 @@ def test_the_next_dc_tells_once_which_change_made_an_answer_worse(make_cluster: 
         assert not any(row["cause"] for row in rows if row["title"] == home)
 
 
-def test_it_is_done_beside_a_released_member(mixed: Mixed) -> None:  # noqa: F811
+def test_nightly_drill_runs_with_a_released_member(mixed: Mixed) -> None:  # noqa: F811
     mixed.start(NEW)
     mixed.wait_for("today's node is alone", dc=NEW, online=(NEW,))
     mixed.start(OLD)

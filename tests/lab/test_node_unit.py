@@ -1,4 +1,4 @@
-"""The units of a node under a real systemd: what people, other packages and a shutdown order of them."""
+"""Test how a node's systemd units respond to administrators, other packages and a shutdown."""
 
 import shutil
 import subprocess
@@ -69,7 +69,7 @@ def hold_stop(site: Site) -> Path:
 
 
 @pytest.mark.long(seconds=100, watches=WATCHED)
-def test_the_node_does_what_it_was_told_last_by_whichever_name(site: Site) -> None:
+def test_last_request_wins_under_any_unit_name(site: Site) -> None:
     make_node(site)
     assert site.do("stat -c %a /var/lib/pacekeeper") == "750\n"
     assert site.do("runuser -u hacluster /run/pacekeeper/commands/crm_node -- -n") == "node1\n", "alerts' HA_SBIN_DIR"
@@ -200,7 +200,7 @@ def test_our_package_and_a_classic_heartbeat_do_not_enable_or_disable_each_other
 
 
 @pytest.mark.long(seconds=30, watches=WATCHED)
-def test_what_agents_need_is_started_without_the_package_resource_agents() -> None:
+def test_agent_dependencies_start_without_the_resource_agents_package() -> None:
     units = {
         "needed.service": "[Service]\nExecStart=/bin/sleep infinity\n",
         "resource-agents-deps.target.d/site.conf": "[Unit]\nRequires=needed.service\nAfter=needed.service\n",
@@ -212,7 +212,7 @@ def test_what_agents_need_is_started_without_the_package_resource_agents() -> No
 
 
 @pytest.mark.long(seconds=70, watches=(*WATCHED, "heartbeat/supervision/"))
-def test_a_stop_has_its_time_while_the_machine_stays_on_and_ends_before_systemd_forces_it(site: Site) -> None:
+def test_stop_timeout_is_extended_except_during_system_shutdown(site: Site) -> None:
     make_node(site)
     site.do("crm configure property shutdown-escalation=0")
     for unit in ("heartbeat", "pacemaker"):

@@ -1,4 +1,4 @@
-"""Whether a service is served, asked at every door of a live cluster while it goes through all its states."""
+"""The shell, the REST API, the metrics and the alerts agree about a service in each of its states."""
 
 import csv
 import json
@@ -139,7 +139,7 @@ def doors() -> Iterator[Doors]:
 
 
 @pytest.mark.long(seconds=60, watches=("pengine/explain/service", "crmd/incidents/", "manage/status/service"))
-def test_no_door_contradicts_another_or_a_client(doors: Doors) -> None:
+def test_all_interfaces_agree_with_the_actual_service_state(doors: Doors) -> None:
     lab, fault, agree = doors.lab, doors.fault, doors.agree
     (lab.directory / "told").touch()
     (lab.directory / "told").chmod(0o666)
@@ -201,7 +201,7 @@ def transitions(lab: Lab) -> str:
 
 
 @pytest.mark.long(seconds=20, watches=("host/health/node_inspection.py", "heartbeat/views/membership_change.py"))
-def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
+def test_health_reports_faults_that_monitors_cannot_detect(doors: Doors) -> None:
     lab = doors.lab
 
     def health_has(*patterns: str) -> None:
@@ -284,7 +284,7 @@ def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
 
 @pytest.mark.long(seconds=25, watches=("console/view_models/metrics.py", "host/health/links.py"))
 @pytest.mark.skipif(not shutil.which("ha_cluster_exporter"), reason="Debian: prometheus-hacluster-exporter")
-def test_metrics_have_each_line_of_the_exporter(doors: Doors) -> None:
+def test_metrics_include_every_sample_of_ha_cluster_exporter(doors: Doors) -> None:
     lab, node = doors.lab, doors.node
     configure(
         lab,

@@ -1,4 +1,4 @@
-"""What an operator does every day: stopping all nodes at once, starting one alone, rotating logs, looking."""
+"""Test everyday administration: stopping and starting nodes, rotating logs and moving resources."""
 
 import os
 import signal
@@ -35,7 +35,7 @@ def test_all_nodes_can_be_stopped_at_the_same_moment_and_started_again(make_clus
 
 
 @pytest.mark.long(seconds=17, watches=("crmd/notices.py",))
-def test_a_node_that_is_alone_says_what_it_runs_on_and_what_it_waits_for(make_cluster: ClusterMaker) -> None:
+def test_lone_node_reports_its_stack_and_dc(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     node = cluster.lab["node1"]
     node.start()
@@ -52,7 +52,7 @@ def test_a_node_that_is_alone_says_what_it_runs_on_and_what_it_waits_for(make_cl
     assert "unknown" not in shown
 
 
-def test_after_its_log_was_rotated_nothing_of_the_cluster_holds_the_old_file(make_cluster: ClusterMaker) -> None:
+def test_no_daemon_keeps_a_rotated_log_open(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.lab["node1"]
     log = node.file(LOG)
@@ -92,7 +92,7 @@ def holders(node: Node, suffix: str) -> list[str]:
     return found
 
 
-def test_a_move_that_fails_and_a_fail_count_that_is_reset_say_what_is_so(make_cluster: ClusterMaker) -> None:
+def test_failed_move_and_fail_count_reset_are_reported_correctly(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.lab["node1"]
     agent = cluster.lab["node2"].file("/usr/lib/ocf/resource.d/lab/Logged")
@@ -110,7 +110,7 @@ def test_a_move_that_fails_and_a_fail_count_that_is_reset_say_what_is_so(make_cl
     assert node.run([*FAILCOUNT, "show", "node1"]).stdout.endswith("fail-count-picky value=0\n")
 
 
-def test_a_moved_resource_stays_without_a_constraint_if_it_can_and_classic_commands_move_too(
+def test_move_keeps_its_constraint_only_if_needed_and_hb_commands_move_resources(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2)

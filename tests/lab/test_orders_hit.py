@@ -1,4 +1,4 @@
-"""Orders hit what they name, trials hit nothing, and who may not is told so in a sentence."""
+"""Commands affect only their target, dry runs change nothing, and unauthorised users get a clear error."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_a_restart_on_one_node_leaves_the_others_alone(node: Node) -> None:
     assert calls(node, "page") != before
 
 
-def test_the_controller_gives_a_dry_run_the_real_verdict(node: Node) -> None:
+def test_dry_run_gets_the_same_acl_decision_as_a_real_run(node: Node) -> None:
     assert "would use" in said(node, "crm --dry-run cluster timing set 20 2>&1")
     acls = "role mover read cib write type:constraints\nacl_target member mover\nproperty enable-acl=true\n"
     node.run(["crm", "configure"], stdin=acls)
@@ -89,7 +89,7 @@ def test_the_controller_gives_a_dry_run_the_real_verdict(node: Node) -> None:
         said(node, "crm_resource --wait")
 
 
-def test_a_trial_leaves_the_cluster_as_it_is(node: Node) -> None:
+def test_dry_runs_shadow_cibs_and_cib_files_leave_the_cluster_unchanged(node: Node) -> None:
     said(node, "cibadmin -Q >/var/copy.xml && crm cib new trial")
     state = f"cibadmin -Q | grep -v last-written; cat {SECRET} /etc/ha.d/[ah]*; crm_node -p; ls /etc/ha.d"
     before = said(node, state)
@@ -121,7 +121,7 @@ def test_a_trial_leaves_the_cluster_as_it_is(node: Node) -> None:
 
 
 @pytest.mark.parametrize("user", ["member", "outsider"])
-def test_who_may_not_gets_a_sentence(node: Node, user: str) -> None:
+def test_unauthorised_user_gets_an_error_without_a_traceback(node: Node, user: str) -> None:
     said(node, "crm cib new closed force")
     for line in (
         "crm cluster add n9",

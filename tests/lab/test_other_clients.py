@@ -1,4 +1,4 @@
-"""Debian's own crmsh and pcs, unmodified, do on a cluster of ours what they do on Pacemaker."""
+"""Debian's unmodified crmsh and pcs work with Pacekeeper as they do with Pacemaker."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Debian's crmsh and pcs with what they expect beside the CIB: Corosync's tools, reports, Pacemaker's directory."""
+"""Debian's crmsh and pcs find the Corosync tools, reports and Pacemaker files that they depend on."""
 
 from __future__ import annotations
 
@@ -81,14 +81,14 @@ def pcs_goes_back(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-def test_they_find_what_they_look_for(site: Site) -> None:
+def test_corosync_tools_crmsh_history_and_pcs_restore_work(site: Site) -> None:
     corosyncs_tools_answer(site)
     crmsh_tells_the_history(site)
     pcs_goes_back(site)
 
 
 @pytest.mark.long(seconds=60, watches=WATCHED[:1])
-def test_pcs_ends_the_waiting_for_a_node_that_is_off() -> None:
+def test_pcs_quorum_unblock_ends_the_wait_for_an_offline_node() -> None:
     with cluster(packages=("pcs",)) as site:
         site.everywhere("sed -i '/^wait_for_all/d' /etc/ha.d/ha.cf; echo 'wait_for_all on' >>/etc/ha.d/ha.cf")
         site.everywhere("systemctl stop heartbeat")

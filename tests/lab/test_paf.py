@@ -1,4 +1,4 @@
-"""PostgreSQL by Debian's PAF, set up as its own manual says: it replicates, fails over, and takes a node back."""
+"""Test PostgreSQL replication, failover and failback with Debian's PAF, set up as its manual describes."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -114,7 +114,7 @@ def site() -> Iterator[Site]:
 
 
 @pytest.mark.long(seconds=70, watches=("crmd/dc/private_attribute_updates.py", "crmsh/tools/resource_values.py"))
-def test_it_replicates_fails_over_and_comes_back(site: Site) -> None:
+def test_postgresql_replicates_fails_over_and_fails_back(site: Site) -> None:
     lab = site.lab
     assert site.wait_replicating(*NAMES) == "node1"
     site.write("node1", "first", *NAMES)

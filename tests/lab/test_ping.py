@@ -1,4 +1,4 @@
-"""The ping agent with real hosts: addresses of a network namespace, reached over loopback and an interface."""
+"""Test the ping agent against real addresses in a network namespace."""
 
 import os
 from collections.abc import Iterator
@@ -66,7 +66,7 @@ def test_the_attribute_counts_the_hosts_that_answer(network: WarmAgents) -> None
     ]
 
 
-def test_it_fails_below_the_least_value_and_where_the_cluster_is_not_told(network: WarmAgents) -> None:
+def test_monitor_fails_below_failure_score_or_if_the_attribute_cannot_be_set(network: WarmAgents) -> None:
     hosts = {"host_list": f"127.0.0.1 {SILENT}"}
     assert ping(network, "start", **hosts, failure_score="100").code == 0
     failed = ping(network, "monitor", **hosts, failure_score="200")
@@ -78,7 +78,7 @@ def test_it_fails_below_the_least_value_and_where_the_cluster_is_not_told(networ
     (network.place.path / "refuse").unlink()
 
 
-def test_requests_leave_by_the_interface_or_address_that_is_named(network: WarmAgents) -> None:
+def test_requests_use_the_configured_interface_or_source_address(network: WarmAgents) -> None:
     def value(options: str) -> str:
         said(network)
         assert ping(network, "start", host_list="127.0.0.1 ::1", options=options) == (0, "")
@@ -88,7 +88,7 @@ def test_requests_leave_by_the_interface_or_address_that_is_named(network: WarmA
     assert ping(network, "start", host_list="127.0.0.1", options="-I eth7").reason.startswith("cannot send ICMP from")
 
 
-def test_a_probe_and_a_stop_ask_nobody_whatever_the_parameters_are(network: WarmAgents) -> None:
+def test_probe_and_stop_succeed_with_invalid_parameters(network: WarmAgents) -> None:
     wrong = {"host_list": "", "timeout": "soon", "attempts": "many"}
     assert ping(network, "start", host_list="127.0.0.1").code == 0
     said(network)

@@ -1,4 +1,4 @@
-"""What the ping agent is for: a service leaves the node that has lost its network."""
+"""With the ping agent, a service moves off a node that has lost network connectivity."""
 
 import pytest
 

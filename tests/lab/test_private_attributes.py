@@ -1,4 +1,4 @@
-"""Private attributes and those until the next start, by tools and agents, also with released members."""
+"""Test private and transient node attributes through tools and agents, including with released members."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -91,7 +91,7 @@ def pair(agent: Path) -> Iterator[Pair]:
 
 
 @pytest.mark.long(seconds=30, watches=WATCHES)
-def test_tools_and_agents_have_them_on_all_nodes_and_in_no_cib(tmp_path: Path) -> None:
+def test_private_attributes_are_replicated_but_not_written_to_the_cib(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
         nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")
@@ -114,7 +114,7 @@ def test_tools_and_agents_have_them_on_all_nodes_and_in_no_cib(tmp_path: Path) -
 
 @pytest.mark.long(seconds=45, watches=WATCHES)
 @pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:8])
-def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path: Path, commit: str) -> None:
+def test_private_attributes_are_in_the_cib_only_while_a_released_member_is_online(tmp_path: Path, commit: str) -> None:
     try:
         commands = released.make(tmp_path, commit)
     except released.NotInHistory as error:
@@ -149,7 +149,7 @@ def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path
 
 @pytest.mark.long(seconds=25, watches=("cib/typed/transient_node_attributes.py", "crmd/dc/node_states.py"))
 @pytest.mark.skipif(not DEBIANS_CRM.exists(), reason="needs Debian's crmsh")
-def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_deleted(tmp_path: Path) -> None:
+def test_transient_standby_set_by_crmsh_ends_on_restart_or_deletion(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
         nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")
@@ -163,7 +163,7 @@ def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_delet
 
 
 @pytest.mark.long(seconds=30, watches=(*WATCHES, "crmsh/tools/crm_attribute.py", "crmsh/tools/crm_mon_daemon.py"))
-def test_the_tools_answer_agents_as_those_expect_it(tmp_path: Path) -> None:
+def test_attribute_tools_print_the_output_that_agents_expect(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
         nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")

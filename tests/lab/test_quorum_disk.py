@@ -1,4 +1,4 @@
-"""What the preview of a cluster.conf tells a person to do for its quorum disk's vote, typed as it stands there."""
+"""The import preview's instructions for replacing a CMAN quorum disk work as printed."""
 
 import re
 
@@ -22,7 +22,7 @@ def quoted(preview: str, beginning: str) -> list[str]:
 
 
 @pytest.mark.long(seconds=90, watches=("manage/importers/cman/quorum_disk.py",))
-def test_an_arbiter_or_an_address_takes_the_place_of_its_vote() -> None:
+def test_arbiter_or_ping_address_replaces_the_quorum_disk() -> None:
     with machines(3, packages=["openssh-server"]) as site:
         site.allow_ssh()
         site.install()

@@ -1,4 +1,4 @@
-"""`crm cluster drill --random` on a node: it takes the cluster's own times, and leaves the cluster as it is."""
+"""The random drill uses the cluster's measured durations and does not modify the cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = [
 SLOW = "configure primitive slow ocf:heartbeat:Delay startdelay=2 stopdelay=0 mondelay=0 op start timeout=30s"
 
 
-def test_a_shadow_copy_is_played_with_the_times_of_the_cluster(make_cluster: ClusterMaker) -> None:
+def test_shadow_cib_is_simulated_with_the_clusters_measured_durations(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.lab["node2"]
     node.run(["crm", "-F", "-w", *SLOW.split()])

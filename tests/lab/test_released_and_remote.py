@@ -1,4 +1,4 @@
-"""A member of a released version in a cluster whose remote node runs a service: it never starts that a second time."""
+"""A member whose release lacks remote node support never starts a remote node's service a second time."""
 
 import pytest
 
@@ -14,7 +14,7 @@ NEW, OLD = "node1", "node2"
 
 @pytest.mark.long(seconds=40, watches=("crmd/dc/remote/first_use.py", "crmd/recorded/remote_feature_set.py"))
 @pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:7])
-def test_a_node_that_went_back_to_a_release_leaves_the_remote_service_alone(commit, tmp_path):
+def test_downgraded_member_does_not_start_the_remote_service(commit, tmp_path):
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")
     try:

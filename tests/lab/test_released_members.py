@@ -1,6 +1,6 @@
-"""One cluster of a node with the released version and a node with today's code, as during a rolling upgrade.
+"""Test a cluster of a released node and a current node, as during a rolling upgrade.
 
-The nodes are called `old` and `new`, so that every message says which side it is about.
+The nodes are named `old` and `new`, so that every message identifies the version.
 """
 
 from collections.abc import Callable, Iterator
@@ -126,7 +126,7 @@ def fenced(mixed: Mixed, node: str) -> bool:
     [released.RELEASED, pytest.param(released.RELEASES[-1], marks=pytest.mark.long(seconds=45, watches=("crmd/",)))],
     ids=lambda commit: commit[:7],
 )
-def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed, commit: str, tmp_path: Path) -> None:
+def test_released_and_current_nodes_form_one_cluster(mixed: Mixed, commit: str, tmp_path: Path) -> None:
     if commit != released.RELEASED:
         mixed.lab[OLD].commands = released.make(tmp_path, commit)
     with told(mixed):
@@ -169,7 +169,7 @@ def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed, commit: 
 
 
 @pytest.mark.long(seconds=60, watches=("crmd/member/election.py", "heartbeat/views/"))
-def test_many_nodes_elect_with_a_released_one_as_collector_and_as_voter(released_commands: Path) -> None:
+def test_election_works_with_a_released_collector_and_voter(released_commands: Path) -> None:
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")
     names = ("a-old", "b", "c", "d", "e", "f", "g-old")

@@ -1,6 +1,6 @@
-"""What the nodes of the released version stored opens whole: configuration, secrets, node attributes.
+"""The configuration, secrets and node attributes that a released version stored are loaded completely.
 
-Fail counts and the tickets' states are status, which no node keeps over a stop of them all.
+Fail counts and ticket states belong to the status section, which is lost when all nodes stop.
 """
 
 import re
@@ -62,7 +62,7 @@ def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
     assert "fail-count" not in said(lab, "cibadmin -Q")
 
 
-def test_stored_state_opens_whole(lab: Lab) -> None:
+def test_stored_state_is_loaded_completely(lab: Lab) -> None:
     archive = STORED.with_suffix(".tar.gz")
     if not archive.exists():
         pytest.skip(f"the stored state of the released version is not beside the project: {archive}")
@@ -77,7 +77,7 @@ def test_stored_state_opens_whole(lab: Lab) -> None:
     check_whole(lab, configured.rstrip("\n") + "\n", "secretive")
 
 
-def test_what_a_released_cluster_was_told_is_there_after_the_upgrade(lab: Lab, released_commands: Path) -> None:
+def test_configuration_and_secrets_survive_the_upgrade(lab: Lab, released_commands: Path) -> None:
     today = lab["node1"].commands
     lab.write_cluster_files(ha_cf(list(lab.nodes), initdead=2), KEYS)
     lab.write_cib(cib(lab, fencing=True, first="node1"))

@@ -1,4 +1,4 @@
-"""The tools on a machine that is no node of the cluster."""
+"""Test remote administration from a machine outside the cluster."""
 
 from functools import partial
 
@@ -27,7 +27,7 @@ def is_open(node: Node) -> bool:
     return "listening for remote clients on port 9898" in said(node, "cat /var/log/ha-log")
 
 
-def test_a_machine_outside_the_cluster_works_with_it_as_far_as_its_user_may(make_cluster: ClusterMaker) -> None:
+def test_remote_client_works_within_its_users_acls(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(2).lab
     first, second, client = lab["node1"], lab["node2"], lab.client
     client.boot()

@@ -1,4 +1,4 @@
-"""What people type about a remote node, and what they are told of its loss."""
+"""Test the commands, alerts and incident reports for a remote node."""
 
 import pytest
 
@@ -13,7 +13,7 @@ echo "$CRM_alert_kind $CRM_alert_node $CRM_alert_rsc $CRM_alert_task $CRM_alert_
 
 
 @pytest.mark.long(seconds=35, watches=("crmd/alerts/", "crmd/incidents/", "crmsh/levels/node.py", "crmsh/shell/report"))
-def test_a_remote_node_is_handled_and_told_of_like_a_member(make_site):
+def test_remote_node_is_managed_and_reported_like_a_member(make_site):
     site = make_site(2)
     holder = site.lab["node2"]
     for name in site.members:

@@ -1,4 +1,4 @@
-"""Machines that only run services: real daemons, real links, and each way to lose one."""
+"""Test remote and guest nodes with real daemons and connections, including each way in which they can fail."""
 
 import shutil
 from collections.abc import Iterator
@@ -107,7 +107,7 @@ def make_site() -> Iterator:
 
 @pytest.mark.long(seconds=35, watches=(*SHELL, *CORES))
 @pytest.mark.both_engines(seconds=40)
-def test_a_service_outlives_links_members_and_the_executor_until_its_machine_dies(make_site):
+def test_service_survives_link_member_and_executor_failures_until_its_node_is_lost(make_site):
     site = make_site(3)
     lab = site.lab
     assert site.story() == ["db7 start"]
@@ -132,7 +132,7 @@ def test_a_service_outlives_links_members_and_the_executor_until_its_machine_die
     assert [line for line in site.story() if "node2" not in line][:2] == ["db7 start", "db7 power-off"]
 
 
-def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
+def test_remote_node_leaves_cleanly_and_rejoins(make_site):
     site = make_site()
     site.there("attrd_updater --private -n lsn -U 12")
     site.machine.stop(WAIT_S)
@@ -150,7 +150,7 @@ def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
 
 
 @pytest.mark.long(seconds=45, watches=(*SHELL, *CORES))
-def test_where_nothing_fences_a_machine_that_is_cut_off_stops_its_services_first(make_site):
+def test_without_fencing_an_isolated_remote_node_stops_its_services_before_failover(make_site):
     site = make_site(fencing=False)
     site.configure("primitive db ocf:pacemaker:Stateful\nlocation db-there db 100: db7\norder last Optional: web db")
     site.placed(db="db7")
@@ -160,7 +160,7 @@ def test_where_nothing_fences_a_machine_that_is_cut_off_stops_its_services_first
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_a_daemon_that_is_killed_comes_back_with_nothing_left_unwatched(make_site):
+def test_killed_remote_daemon_leaves_no_resource_unmonitored(make_site):
     site = make_site()
     site.machine.node.kill_daemon("remoted")
     site.machine.start()
@@ -169,7 +169,7 @@ def test_a_daemon_that_is_killed_comes_back_with_nothing_left_unwatched(make_sit
     assert (site.story()[:2], site.fenced()) == (["db7 start", "db7 stop"], [])
 
 
-def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
+def test_tools_on_a_remote_node_have_only_the_permissions_that_agents_need(make_site):
     site = make_site()
     site.configure(
         "primitive db ocf:pacemaker:Stateful op monitor interval=2s role=Promoted op monitor interval=3s\n"
@@ -216,7 +216,7 @@ def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
 
 
 @pytest.mark.long(seconds=10, watches=(*SHELL, "ipc/access/secret_files.py"))
-def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
+def test_secret_is_on_a_remote_node_only_while_its_resource_runs_there(make_site):
     site = make_site()
     site.here("crm -w resource stop web")
     site.here(f"crm resource secret web set lab {site.lab.directory}")
@@ -234,7 +234,7 @@ def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
 
 
 @pytest.mark.long(seconds=10, watches=(*SHELL, *CORES))
-def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
+def test_remote_node_with_a_wrong_certificate_is_reported_and_not_fenced(make_site):
     site = make_site()
     other = add_machine(site.lab, "db8")
     other.boot()
@@ -251,7 +251,7 @@ def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
 
 
 @pytest.mark.long(seconds=25, watches=(*SHELL, *CORES))
-def test_a_guest_is_restarted_in_the_place_of_fencing_and_follows_its_host(make_site):
+def test_guest_is_fenced_by_a_restart_and_fails_over_when_its_host_is_lost(make_site):
     site = make_site()
     lab, guest = site.lab, add_machine(site.lab, "guest1")
     for name in site.members:
@@ -286,7 +286,7 @@ def test_a_guest_is_restarted_in_the_place_of_fencing_and_follows_its_host(make_
 
 @pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")
 @pytest.mark.long(seconds=20, watches=SHELL)
-def test_a_unit_runs_on_a_machine_with_systemd_which_leaves_in_good_order_at_its_shutdown(make_site):
+def test_remote_node_runs_a_systemd_unit_and_leaves_cleanly_at_shutdown(make_site):
     site = make_site()
     machine = add_machine(site.lab, "db8", SystemdNode)
     node, unit = machine.node, "pacekeeper-remoted.service"

@@ -1,4 +1,4 @@
-"""Three nodes go from the released version to today's one after the other, and back, while nodes and daemons fail."""
+"""Upgrade and downgrade three nodes one at a time, while nodes and daemons fail."""
 
 from pathlib import Path
 
@@ -25,7 +25,7 @@ def settle(cluster: Mixed) -> None:
     )
 
 
-def test_a_cluster_is_updated_node_by_node_under_faults_and_goes_back(released_commands: Path) -> None:
+def test_rolling_upgrade_and_downgrade_survive_faults(released_commands: Path) -> None:
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(NAMES) as lab:

@@ -1,6 +1,7 @@
-"""A node that is fenced through a shared disk: sbd's own daemon on it reads the message and would reset it.
+"""The real sbd daemon receives the fencer's reset message through a shared disk.
 
-It runs in its debug mode, in which it ends instead, without a watchdog, and with the kernel's door for resets covered.
+To protect the host, sbd runs in a debug mode in which it exits instead of resetting. It has no watchdog, and
+/proc/sysrq-trigger is masked.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ WATCH = [*["-P"] * 2, "-R", *["-Z"] * 2, *["-W"] * 2, "-w", "/nowhere", "-v", "w
 """No Pacemaker, no realtime priority, no reset, no watchdog."""
 
 
-def test_the_daemon_on_the_node_takes_the_message_for_its_reset() -> None:
+def test_sbd_daemon_receives_the_reset_message() -> None:
     if not shutil.which("sbd") or not shutil.which("fence_sbd"):
         pytest.skip("sbd or fence-agents is missing")
     if reason := available():

@@ -1,4 +1,4 @@
-"""Without a fence device: who is cut off is reset by its watchdog, and the others wait until that is certain."""
+"""Without a fence device, an isolated node is reset by its watchdog before its resources fail over."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def power_off(cluster: TestCluster, node: str) -> float:
 
 
 @pytest.mark.both_engines(seconds=35)
-def test_a_node_that_is_cut_off_is_reset_before_the_others_start_what_it_ran(make_cluster: ClusterMaker) -> None:
+def test_isolated_node_is_reset_before_its_resources_fail_over(make_cluster: ClusterMaker) -> None:
     with three_nodes(make_cluster) as cluster:
         lab = cluster.lab
         status = lab["node1"].run(["heartbeat", "status"]).stdout

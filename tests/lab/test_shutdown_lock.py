@@ -1,4 +1,4 @@
-"""shutdown-lock with real daemons: what ran on a node waits for it, people are told so, and can give the lock up."""
+"""With shutdown-lock, resources stay locked to a stopped node until it returns or the lock is cleared."""
 
 import pytest
 
@@ -11,7 +11,7 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.mark.long(seconds=25, watches=("crmd/recorded/shutdown_locks.py", "crmd/dc/node_states.py"))
-def test_services_wait_for_their_node_unless_somebody_gives_the_lock_up(make_cluster: ClusterMaker) -> None:
+def test_resources_wait_for_their_node_unless_the_lock_is_cleared(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab, other = cluster.lab, cluster.lab["node2"]
     other.run(["crm", "configure", "property", "shutdown-lock=true"])

@@ -1,4 +1,4 @@
-"""A short soak, and that it would have told of a lost row and of a disk that is mounted twice."""
+"""Run short soak tests, and check that they would detect lost data and a resource that runs twice."""
 
 from contextlib import closing
 

@@ -1,4 +1,4 @@
-"""What a running cluster has of a password after it was stashed: what the pages say, and nothing else."""
+"""After a password is stashed, it remains only in the documented files."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def holders(node: Node) -> set[str]:
     return found
 
 
-def test_a_stashed_value_remains_where_the_pages_say(make_cluster: ClusterMaker) -> None:
+def test_stashed_value_remains_only_in_the_documented_files(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(1).lab
     node = lab["node1"]
     node.run(["crm", "-w", "configure", "primitive", "d", "ocf:heartbeat:Dummy", "params", f"fake={PASSWORD.decode()}"])

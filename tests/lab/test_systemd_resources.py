@@ -1,4 +1,4 @@
-"""Units of a real systemd as resources: what the cluster makes of them, and that systemd leaves them to it."""
+"""Test systemd units as cluster resources under a real systemd."""
 
 import re
 from collections.abc import Iterator
@@ -86,14 +86,14 @@ def test_units_of_every_kind_run(machine: Machine) -> None:
     assert "Failed" not in status(machine)
 
 
-def test_the_lines_of_the_daemons_are_in_the_journal_with_the_node(machine: Machine) -> None:
+def test_journal_entries_of_the_daemons_name_the_node(machine: Machine) -> None:
     def journal_has(process: str) -> bool:
         return bool(re.search(rf" {process}\[\d+\]: .*on=node1\]", machine.run("journalctl", "-u", "heartbeat").stdout))
 
     wait_for("both have logged", lambda: journal_has("heartbeat") and journal_has("crmd"))
 
 
-def test_a_unit_that_dies_is_recovered_by_the_cluster_alone_however_often(machine: Machine) -> None:
+def test_failed_unit_is_restarted_by_the_cluster_and_not_by_systemd(machine: Machine) -> None:
     for _ in range(2):
         begun = machine.journal().count("web start")
         machine.run("systemctl", "kill", "--signal=KILL", "web")
@@ -106,7 +106,7 @@ def test_a_unit_that_dies_is_recovered_by_the_cluster_alone_however_often(machin
     machine.run("crm", "resource", "cleanup", "web")
 
 
-def test_a_unit_that_is_stopped_belongs_to_systemd_again(machine: Machine) -> None:
+def test_stopping_a_unit_removes_its_drop_in(machine: Machine) -> None:
     file = DROP_IN.format("once.service")
     assert machine.run("test", "-e", file).returncode == 0
     machine.run("crm", "-w", "resource", "stop", "once")
@@ -118,7 +118,7 @@ def test_a_unit_that_is_stopped_belongs_to_systemd_again(machine: Machine) -> No
         machine.run("crm", "-w", "resource", "start", "once")
 
 
-def test_nothing_fails_while_the_bus_is_restarted(machine: Machine) -> None:
+def test_dbus_restart_causes_no_failure(machine: Machine) -> None:
     before = machine.journal()
     for _ in range(3):
         machine.run("systemctl", "restart", "dbus")
@@ -127,7 +127,7 @@ def test_nothing_fails_while_the_bus_is_restarted(machine: Machine) -> None:
     assert "Failed" not in status(machine)
 
 
-def test_a_restart_of_heartbeat_restarts_what_it_manages(machine: Machine) -> None:
+def test_heartbeat_restart_restarts_managed_units(machine: Machine) -> None:
     before = machine.journal()
     assert machine.run("systemctl", "restart", "heartbeat").returncode == 0
     wait_for("the group runs again", lambda: machine.journal().count("web start") > before.count("web start"))
@@ -136,7 +136,7 @@ def test_a_restart_of_heartbeat_restarts_what_it_manages(machine: Machine) -> No
     assert of_group == [*stops, "base start", "web start"]
 
 
-def test_units_that_are_not_managed_outlive_a_restart_of_heartbeat(machine: Machine) -> None:
+def test_unmanaged_units_survive_a_heartbeat_restart(machine: Machine) -> None:
     machine.configure("property maintenance-mode=true\n")
     before = machine.journal()
     assert machine.run("systemctl", "restart", "heartbeat").returncode == 0
@@ -145,7 +145,7 @@ def test_units_that_are_not_managed_outlive_a_restart_of_heartbeat(machine: Mach
     assert machine.journal() == before
 
 
-def test_why_a_unit_does_not_start_is_told(machine: Machine) -> None:
+def test_status_shows_why_a_unit_cannot_start(machine: Machine) -> None:
     limits = {"slow": "op start timeout=3s"}
     lines = "".join(f"primitive {name} systemd:{name} {limits.get(name, '')}\n" for name in BROKEN)
     machine.run("crm", "--force", "configure", "load", "update", "-", stdin=lines)
@@ -160,13 +160,13 @@ def test_why_a_unit_does_not_start_is_told(machine: Machine) -> None:
         wait_for("they are forgotten", lambda: "Failed" not in status(machine))
 
 
-def test_agents_of_the_class_are_listed_and_described(machine: Machine) -> None:
+def test_units_are_listed_and_described_as_agents(machine: Machine) -> None:
     assert {"web", "tick.timer", "worker@"} <= set(machine.run("crm", "ra", "list", "systemd").stdout.split())
     assert "web" in machine.run("crm_resource", "--list-agents", "systemd").stdout.split()
     assert "systemd unit dbus.service" in machine.run("crm", "ra", "info", "systemd:dbus").stdout
 
 
-def test_at_a_shutdown_the_cluster_stops_its_units_in_its_own_order(tmp_path: Path) -> None:
+def test_shutdown_stops_units_in_the_clusters_order(tmp_path: Path) -> None:
     machine = boot(tmp_path, GROUP)
     try:
         machine.power_off()

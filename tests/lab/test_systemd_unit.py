@@ -1,4 +1,4 @@
-"""heartbeat.service under a real systemd, as process 1 of namespaces of its own."""
+"""Test heartbeat.service under a real systemd that runs as PID 1 in private namespaces."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -37,19 +37,19 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
         machine.close()
 
 
-def test_at_a_shutdown_services_stop_before_what_their_agents_need(machine: Machine) -> None:
+def test_shutdown_stops_resources_before_their_agents_dependencies(machine: Machine) -> None:
     machine.power_off()
     assert machine.journal() == [
         "needed start", "one start-begin", "one start-end", "one stop-begin", "one stop-end", "needed stop",
     ]  # fmt: skip
 
 
-def test_what_a_service_does_to_the_machine_is_no_reason_to_end_the_node(machine: Machine) -> None:
+def test_unit_is_not_stopped_by_oom_kills_or_task_limits(machine: Machine) -> None:
     asked = machine.run("systemctl", "show", "heartbeat", "-p", "OOMPolicy", "-p", "TasksMax", "-p", "KillMode").stdout
     assert sorted(asked.split()) == ["KillMode=process", "OOMPolicy=continue", "TasksMax=infinity"]
 
 
-def test_a_heartbeat_that_died_is_started_again_by_hand_when_everything_was_stopped(machine: Machine) -> None:
+def test_killed_heartbeat_stops_its_resources_and_can_be_started_manually(machine: Machine) -> None:
     main = machine.run("systemctl", "show", "heartbeat", "-p", "MainPID", "--value").stdout.strip()
     machine.run("kill", "-9", main)
     wait_for("the resource is stopped", lambda: "one stop-end" in machine.journal())
@@ -58,7 +58,7 @@ def test_a_heartbeat_that_died_is_started_again_by_hand_when_everything_was_stop
     wait_for("the resource runs again", lambda: machine.journal().count("one start-end") == 2)
 
 
-def test_after_a_reload_the_log_is_a_new_file(machine: Machine) -> None:
+def test_reload_reopens_the_log(machine: Machine) -> None:
     log = machine.directory / "ha-log"
     log.rename(machine.directory / "ha-log.1")
     assert machine.run("systemctl", "reload", "heartbeat").returncode == 0

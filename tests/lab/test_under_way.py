@@ -1,4 +1,4 @@
-"""What takes long is shown while it lasts, on every node, and never afterwards."""
+"""The status on every node shows a slow operation while it is in progress, and not afterwards."""
 
 import subprocess
 from pathlib import Path
@@ -22,7 +22,7 @@ def start_five(lab: Lab) -> Path:
     return held
 
 
-def test_a_start_that_takes_seconds_is_shown_while_it_lasts(make_cluster: ClusterMaker) -> None:
+def test_slow_start_is_shown_while_in_progress(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, fencing=False)
 
     def said(node: str, *words: str) -> str:
@@ -44,7 +44,7 @@ def test_a_start_that_takes_seconds_is_shown_while_it_lasts(make_cluster: Cluste
     assert len(starts(read(cluster.lab.journal), "five")) == 1
 
 
-def test_who_moves_what_he_has_just_configured_waits_for_its_start(make_cluster: ClusterMaker) -> None:
+def test_move_waits_for_a_pending_start(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, fencing=False)
     held = start_five(cluster.lab)
     moving = cluster.lab["node1"].spawn(["sh", "-c", "crm resource move five 2>&1"])

@@ -1,4 +1,4 @@
-"""Debian's fence_scsi takes a node's key from a disk, and the node has it back before anything starts there."""
+"""fence_scsi removes a node's reservation key, and unfencing restores it before any resource starts there."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def keys(cluster: TestCluster) -> list[tuple[float, str, str]]:
 
 
 @pytest.mark.long(seconds=18, watches=("stonith/",))
-def test_a_node_has_its_key_before_it_starts_anything_in_each_of_its_lives(make_cluster: ClusterMaker) -> None:
+def test_node_is_unfenced_before_it_starts_resources_after_each_boot(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab = cluster.lab
     os.mknod(lab.directory / "disk", stat.S_IFBLK | 0o600, os.makedev(240, 0))

@@ -57,7 +57,7 @@ def answers(site: EmulatedSite, *ports: str, by: str) -> None:
     site.wait(f"{ports} answer", lambda: set(site.ask(ASK, "client").split()) == set(ports), by)
 
 
-def test_clients_are_balanced_over_the_real_servers_that_work_by_the_node_that_has_the_address() -> None:
+def test_active_balancer_distributes_clients_over_healthy_real_servers() -> None:
     with emulated(2, packages=["keepalived", "ipvsadm"], client=True) as site:
         site.wait_online("node1")
         site.everywhere(ROUTING)

@@ -1,4 +1,4 @@
-"""ha.cf's watchdog, with a FIFO in the place of the device: what is written to it is all that a device sees."""
+"""Test the `watchdog` directive of ha.cf, with a FIFO in place of the device."""
 
 import os
 from collections.abc import Iterator
@@ -60,7 +60,7 @@ def log(node: Node) -> str:
 
 
 @pytest.mark.both_engines(seconds=8)
-def test_the_device_is_fed_while_the_node_runs_and_disarmed_when_it_left_in_good_order(
+def test_watchdog_is_fed_while_running_and_disarmed_on_clean_shutdown(
     make_cluster: ClusterMaker,
 ) -> None:
     with armed(make_cluster) as (cluster, node, device):
@@ -96,7 +96,7 @@ def test_a_stop_that_fails_after_heartbeat_died_reboots_a_node_with_a_watchdog(m
         assert b"V" not in device.read()
 
 
-def test_without_a_watchdog_a_stop_that_fails_is_told_and_nothing_is_rebooted(make_cluster: ClusterMaker) -> None:
+def test_without_a_watchdog_a_failed_stop_is_logged_and_causes_no_reboot(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(1, fencing=False)
     node = cluster.lab["node1"]
     (cluster.lab.directory / "faults/two.stop").write_text("1\n")
@@ -108,7 +108,7 @@ def test_without_a_watchdog_a_stop_that_fails_is_told_and_nothing_is_rebooted(ma
     assert left == ["/run/Logged-two"]
 
 
-def test_a_device_that_is_not_there_is_an_error_and_the_node_goes_on_without(make_cluster: ClusterMaker) -> None:
+def test_missing_device_is_logged_and_the_node_runs_without_it(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(1, fencing=False, start=False)
     node = cluster.lab["node1"]
     cluster.lab.write_node_files(node, ha_cf(cluster.names, extra="watchdog /dev/no-watchdog\n"), KEYS)

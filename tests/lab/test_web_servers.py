@@ -1,4 +1,4 @@
-"""The agents apache and nginx with the real servers, in namespaces of their own."""
+"""Test the apache and nginx agents with the real servers, in private namespaces."""
 
 import os
 import shutil
@@ -103,7 +103,7 @@ def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
             yield Site(request.param, program, agents, APACHE if request.param == "apache" else NGINX)
 
 
-def test_a_whole_life_with_a_configuration_of_its_own(site: Site) -> None:
+def test_start_monitor_and_stop_with_a_custom_configuration(site: Site) -> None:
     for pidfile in ("", f"{site.path}/own.pid"):
         parameters = site.configure(pidfile=pidfile)
         assert site.do("validate-all monitor stop start start monitor", parameters) == [0, 7, 0, 0, 0, 0]
@@ -112,7 +112,7 @@ def test_a_whole_life_with_a_configuration_of_its_own(site: Site) -> None:
         assert site.pids() == []
 
 
-def test_a_whole_life_with_debians_configuration(site: Site) -> None:
+def test_start_monitor_and_stop_with_debians_configuration(site: Site) -> None:
     site.agents.place.run("rm -rf /run/apache2 /run/lock/apache2")  # as after a boot
     assert site.do("monitor start monitor", {}) == [7, 0, 0]
     # a successor of this node's software has no note of it, and finds it all the same
@@ -122,7 +122,7 @@ def test_a_whole_life_with_debians_configuration(site: Site) -> None:
     assert site.pids() == []
 
 
-def test_monitors_look_at_the_pages_that_they_are_told_to(site: Site) -> None:
+def test_monitor_checks_the_configured_pages(site: Site) -> None:
     parameters = site.configure()
     tests = site.path / "tests"
     tests.write_text("test other\nurl /\nend\ntest mine\n# a page\nurl /page.html\nmatch it +works\nend\n")
@@ -162,7 +162,7 @@ def test_status_pages(site: Site) -> None:
     assert site.do("stop", parameters) == [0]
 
 
-def test_workers_without_their_master_do_not_outlive_a_stop_or_keep_the_port_from_a_start(site: Site) -> None:
+def test_start_and_stop_kill_orphaned_workers(site: Site) -> None:
     parameters = site.configure()
     for action in ("start", "stop"):
         assert site.do("start", parameters) == [0]
@@ -176,7 +176,7 @@ def test_workers_without_their_master_do_not_outlive_a_stop_or_keep_the_port_fro
     assert site.pids() == []
 
 
-def test_a_stop_finds_the_server_whatever_the_parameters_say_by_then(site: Site) -> None:
+def test_stop_finds_the_server_after_its_parameters_change(site: Site) -> None:
     assert site.do("start", site.configure()) == [0]
     wrong = {"configfile": "/nowhere", "httpd": "/nowhere", "port": "http", "options": "it's"}
     assert site.call("monitor", wrong, probe="yes").code in (0, 1)
@@ -184,7 +184,7 @@ def test_a_stop_finds_the_server_whatever_the_parameters_say_by_then(site: Site)
     assert site.pids() == []
 
 
-def test_what_can_not_start_says_why(site: Site) -> None:
+def test_failed_start_reports_the_reason(site: Site) -> None:
     parameters = site.configure()
     assert site.call("start", {"configfile": "/nowhere"}) == (5, "parameter configfile: there is no file /nowhere")
     assert site.do("monitor stop", {"configfile": "/nowhere"}) == [7, 0]
@@ -204,7 +204,7 @@ def test_what_can_not_start_says_why(site: Site) -> None:
     assert site.do("monitor stop", parameters) == [0, 0]
 
 
-def test_a_stop_lets_requests_end(site: Site) -> None:
+def test_stop_lets_open_requests_finish(site: Site) -> None:
     parameters = site.configure()
     assert site.do("start", parameters) == [0]
     # a client that takes its time: the end of its request comes only when the stop has begun
@@ -216,7 +216,7 @@ def test_a_stop_lets_requests_end(site: Site) -> None:
     assert "it works" in (site.path / "got").read_text(encoding="utf-8")
 
 
-def test_a_monitor_has_rotated_logs_opened_anew_unless_that_would_end_the_server(site: Site) -> None:
+def test_monitor_reopens_rotated_logs_unless_the_configuration_is_invalid(site: Site) -> None:
     parameters, log = site.configure(), site.path / "error.log"
     file = Path(parameters["configfile"])
     good = file.read_text() + (f"error_log {log};\n" if site.kind == "nginx" else "")

@@ -1,4 +1,4 @@
-"""Wizards as their pages have them, on Debian: a client has its service after a takeover, and after a reboot."""
+"""Follow each wizard's instructions on Debian, and check that the service survives a failover and a reboot."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""What the clusters of the tests before decided, asked of the installed Pacemaker once more. Runs after all others."""
+"""Compare the scheduler with the installed Pacemaker on the inputs that other lab tests saved. This runs last."""
 
 import sys
 from pathlib import Path
@@ -15,7 +15,7 @@ MOST = None if FULL else 250
 
 
 @pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
-def test_the_installed_pacemaker_decides_alike_about_every_input_that_was_kept(
+def test_pacemaker_computes_the_same_transition_for_each_saved_input(
     kept_inputs: KeptInputs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     kept = len(kept_inputs.documents())
