@@ -169,7 +169,7 @@ def test_service_moves_when_a_heuristic_or_link_fails(make_cluster: ClusterMaker
         </rm></cluster>"""
     lab["node1"].run(["ip", "address", "add", "10.9.0.9/24", "dev", "lan"])
     refused = lab["node1"].run(["crm", "configure", "import", "-"], stdin=text, check=False)
-    assert (bool(refused.returncode), "10.9.0.9 answers" in refused.stderr) == (True, True)
+    assert (bool(refused.returncode), "10.9.0.9 responds to ping" in refused.stderr) == (True, True)
     lab["node1"].run(["ip", "address", "del", "10.9.0.9/24", "dev", "lan"])
     lab["node1"].run(["crm", "configure", "import", "-"], stdin=text)
     seen = cluster.wait("it has its address", lambda seen: seen.idle and "ip-10.9.0.9" in seen.placements, on="node1")
