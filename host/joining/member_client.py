@@ -109,7 +109,7 @@ def _about(here: Machine, welcome: Welcome, travelled_ms: int) -> Iterator[Findi
     if welcome.watchdog and not os.path.exists(welcome.watchdog):
         text = f"the cluster uses watchdog fencing, but {here.name} has no {welcome.watchdog} and could not be fenced"
         yield Finding(
-            text, "load the driver for its hardware watchdog with 'modprobe DRIVER'; see 'crm help manual fencing'"
+            text, "load the driver for its hardware watchdog with 'modprobe DRIVER'; see 'crm help manual sbd'"
         )
     for member in welcome.members:
         yield from about_resolving(here.name, member.name, addresses_of(member.name), member.addresses)
