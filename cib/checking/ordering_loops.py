@@ -200,7 +200,4 @@ def describe_loop(loop: list[Wait]) -> str:
     waits = "wait for each other, so none of them can start" if "," in names else "waits for itself and cannot start"
     if len(loop) == 1 and loop[0].then[0] != names:
         waits = f"cannot start because it is ordered before its own parent {loop[0].then[0]}"
-    return (
-        f"ordering loop: {names} {waits} (caused by {', '.join(whys)}). Remove one order constraint, for "
-        f"example with 'crm configure delete {causes[0].get('id')}'"
-    )
+    return f"ordering loop: {names} {waits} (caused by {', '.join(whys)}). Change or remove one order constraint"

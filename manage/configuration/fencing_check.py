@@ -23,10 +23,7 @@ _NO_FENCING = (
 _NO_OP_AGENTS = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
 """Agents that are for tests, or that only add a condition to a level with a real device."""
 _SELF_RESET_AGENTS = ("ssh", "external/ssh", "suicide")
-_UNRECOVERED = (
-    ". If the node fails, its resources will not be recovered. Correct the fencing configuration, or add a "
-    "device: run 'crm cluster fence-setup'"
-)
+_UNRECOVERED = ". If the node fails, its resources will not be recovered"
 TWO_NODES = 2
 
 
