@@ -1,10 +1,8 @@
-"""Makes a package of what is installed in this virtual environment, and prints its path: `./run package`.
+"""Builds a system package from this virtual environment and prints its path. `./run package` runs this module.
 
 usage: python -I packages DIRECTORY [--rpm]
 
-- `contents`: what both kinds have in them, `steps.sh`: what the scripts of both do, `firewalld`: the ports
-- `debian`: for Debian and Ubuntu
-- `rpm`: for Fedora, RHEL and SUSE
+`contents` and `steps.sh` hold the files and installation steps that the Debian package and the RPM share.
 """
 
 import argparse
@@ -17,7 +15,6 @@ import rpm.build
 
 
 def main() -> None:
-    """Make the package in the directory that the first argument names."""
     parser = argparse.ArgumentParser(prog="./run package", usage="%(prog)s [--rpm]")
     parser.add_argument("target", type=Path, help=argparse.SUPPRESS)
     parser.add_argument("--rpm", action="store_true", help="for Fedora, RHEL and SUSE, and not for Debian and Ubuntu")
@@ -26,7 +23,7 @@ def main() -> None:
     build = rpm.build.build if options.rpm else debian.build.build
     options.target.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory() as directory:
-        print(build(Path(directory), options.target))  # noqa: T201 - the answer
+        print(build(Path(directory), options.target))  # noqa: T201
 
 
 if __name__ == "__main__":

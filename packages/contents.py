@@ -1,7 +1,7 @@
-"""What every package has in it: what is installed in this virtual environment, and the files for a machine.
+"""Assembles the files that the Debian package and the RPM have in common.
 
-It has the environment's own layout below /usr/lib/pacekeeper, with the distribution's interpreter. Python's compiled
-files are made here and not on each machine.
+A package contains a virtual environment in /usr/lib/pacekeeper that uses the distribution's interpreter. Bytecode is
+compiled at build time.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _ELF = b"\x7fELF"
 
 
 class Contents:
-    """The files of a package below `root`. The environment is in `files`, until the package gives it its place."""
+    """A package's file tree in `root`. The virtual environment stays in `files` until `lay_out` moves it there."""
 
     def __init__(self, root: Path) -> None:
         self.root, self.files = root, root.with_name("environment")
@@ -45,13 +45,13 @@ class Contents:
         man_pages.write(self.files / SHARED / "man")
         cib_schemas.write(self.files / OWN_GRAMMARS)
         self.folder = f"{self.version}-{_digest(self.files)[:10]}"
-        """Its name below `versions` on a machine."""
+        """The name of this build's directory in `versions` on an installed machine."""
         self.glibc = _glibc_needed(self.files)
         _add_interpreter(self.files, HOME / "versions" / self.folder)
         _compile(self.files, HOME / "versions" / self.folder, self.changed_at)
 
     def lay_out(self, environment: Path, directory_of_units: Path, family: Family) -> list[Path]:
-        """Put all into its place; returns the files that an administrator may change."""
+        """Put all files in their final locations, and return the configuration files that an administrator may edit."""
         self.below(environment).parent.mkdir(parents=True)
         self.files = self.files.rename(self.below(environment))
         self.below(HOME / "bin").symlink_to(_PROGRAMS.relative_to(HOME))
@@ -66,24 +66,24 @@ class Contents:
         return list(changeable)
 
     def filled(self, template: Path, values: Mapping[str, str]) -> str:
-        """The text of a file with a value for each `@NAME@`: these, and those that all packages have."""
+        """Return a template with each `@NAME@` replaced by a common value or by an entry of `values`."""
         known = {"VERSION": self.version, "FOLDER": self.folder, "PYTHON": PYTHON, "GLIBC": self.glibc, **values}
         return re.sub("@([A-Z]+)@", lambda match: known[match[1]], template.read_text(encoding="utf-8"))
 
     def steps(self) -> str:
-        """The functions that a package's scripts have in common."""
+        """Return the shell functions that the installation scripts share."""
         return self.filled(SOURCES / "steps.sh", {})
 
     def environment_of_tools(self) -> dict[str, str]:
-        """So that the same sources make the same package."""
+        """Return the environment variables for the packaging tools, with a fixed timestamp for reproducible builds."""
         return {**os.environ, "SOURCE_DATE_EPOCH": str(self.changed_at)}
 
     def below(self, path: Path) -> Path:
-        """Where a path of a machine is here."""
+        """Return the location of an absolute path in the package's file tree."""
         return self.root / path.relative_to("/")
 
     def write(self, path: Path, text: str) -> None:
-        """Add a file; a script can be run."""
+        """Add a file to the package, and make it executable if it is a script."""
         place = self.below(path)
         place.parent.mkdir(parents=True, exist_ok=True)
         place.write_text(text, encoding="utf-8")
@@ -91,17 +91,17 @@ class Contents:
 
 
 def brought_along() -> str:
-    """The names and versions of the Python packages of others, a line each."""
+    """Return the name and version of each bundled third-party package, one per line."""
     return "".join(f"{each.name} {each.version}\n" for each in _needed() if each.name != NAME)
 
 
 def changes() -> str:
-    """What is new for those who use it."""
+    """Return the text of the changelog."""
     return (SOURCES.parent / "CHANGELOG.md").read_text(encoding="utf-8")
 
 
 def _git(*arguments: str) -> str:
-    """What git says about this checkout; empty where there is none."""
+    """Return the output of a git command, or an empty string outside a git checkout."""
     try:
         done = subprocess.run(["git", "-C", SOURCES, *arguments], capture_output=True, text=True, check=False)
     except FileNotFoundError:
@@ -110,7 +110,7 @@ def _git(*arguments: str) -> str:
 
 
 def _version(changed_at: int) -> str:
-    """Each later commit makes a later version; one with uncommitted changes is later still."""
+    """Return a package version that sorts by commit time. Uncommitted changes sort after their commit."""
     released = distribution(NAME).version
     commit = _git("rev-parse", "--short=8", "HEAD")
     if not commit:
@@ -121,7 +121,7 @@ def _version(changed_at: int) -> str:
 
 
 def _needed() -> Iterator[Distribution]:
-    """Pacekeeper and all that it needs, the web console's packages included."""
+    """Yield Pacekeeper and all its dependencies, including those of the web console."""
     waiting, found = [NAME], set[str]()
     while waiting:
         name = re.sub(r"[-_.]+", "-", waiting.pop()).lower()
@@ -130,7 +130,7 @@ def _needed() -> Iterator[Distribution]:
         found.add(name)
         try:
             package = distribution(name)
-        except PackageNotFoundError:  # needed elsewhere only: by another system, or an older Python
+        except PackageNotFoundError:  # required only on another platform or an older Python
             continue
         yield package
         required = [line for line in package.requires or () if "extra ==" not in line or _is_of_console(package, line)]
@@ -142,13 +142,13 @@ def _is_of_console(package: Distribution, requirement: str) -> bool:
 
 
 def _copy_environment(files: Path) -> None:
-    """The packages as they are installed here, and our commands."""
+    """Copy the installed Python packages and Pacekeeper's commands to `files`."""
     prefix = Path(sys.prefix)
     for package in _needed():
         for file in package.files or ():
             path = Path(os.path.normpath(file.locate()))
             place = path.relative_to(prefix)
-            if place.parts[0] == "lib64":  # Fedora's and SUSE's link to `lib`, in which every Python looks
+            if place.parts[0] == "lib64":  # On Fedora and SUSE, lib64 is a link to lib.
                 place = Path("lib", *place.parts[1:])
             if "__pycache__" in place.parts or (place.parts[0] == "bin" and path.name not in {NAME, *COMMANDS}):
                 continue
@@ -170,14 +170,14 @@ def _digest(files: Path) -> str:
 
 
 def _glibc_needed(files: Path) -> str:
-    """The newest version that a program or library names: it depends on the machine on which they were made."""
+    """Return the newest glibc version that a bundled binary requires."""
     contents = (path.read_bytes() for path in files.rglob("*") if path.is_file())
     named = (re.findall(rb"\0GLIBC_2\.(\d+)", data) for data in contents if data.startswith(_ELF))
     return f"2.{max(int(minor) for minors in named for minor in minors)}"
 
 
 def _add_interpreter(files: Path, place: Path) -> None:
-    """What makes a folder an environment of its own; the script of all commands names its interpreter."""
+    """Turn `files` into a virtual environment, and point the `pacekeeper` script at its interpreter."""
     (files / "bin/python3").symlink_to(f"/usr/bin/{PYTHON}")
     settings_of_python = "home = /usr/bin\ninclude-system-site-packages = false\n"
     (files / "pyvenv.cfg").write_text(f"{settings_of_python}version = {sys.version.split()[0]}\n", encoding="utf-8")
@@ -187,7 +187,7 @@ def _add_interpreter(files: Path, place: Path) -> None:
 
 
 def _compile(files: Path, place: Path, changed_at: int) -> None:
-    """Python compares the time of a source with that in its compiled file: so they get theirs first."""
+    """Compile the bytecode. Set the sources' timestamps first, because the bytecode records them."""
     for path in files.rglob("*"):
         os.utime(path, (changed_at, changed_at), follow_symlinks=False)
     compileall.compile_dir(

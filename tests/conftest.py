@@ -1,4 +1,4 @@
-"""For all tests: no result depends on how fast this machine is, and what the processes inherit that tests start."""
+"""Settings for all tests: selection, signal handling for child processes, and independence from machine speed."""
 
 import gc
 import os
@@ -17,10 +17,10 @@ from tests.run import HANGS, TEST_HANGS_S
 from tests.seeds import FULL
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
-    # A shell has what it runs in the background ignore Ctrl-C, and so would all that is started here.
+    # Background jobs ignore SIGINT, and the tests' child processes would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
-    # So does nohup with the end of the terminal. A handler is not inherited, and this process still lives on.
+    # nohup does the same with SIGHUP. A handler protects this process and is not inherited.
     signal.signal(signal.SIGHUP, lambda _number, _frame: None)
 
 settings.register_profile(
@@ -28,12 +28,12 @@ settings.register_profile(
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow],
     derandomize=not FULL,
-    print_blob=True,  # fresh examples that fail can be repeated from what is printed
+    print_blob=True,  # allows a failed random example to be replayed
 )
 settings.load_profile("pacekeeper")
 
 COPIES_LOOKED_AT = 20
-"""The last ones of a test."""
+"""The number of most recent working copies that are checked after each test."""
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -62,14 +62,14 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def pytest_collection_finish() -> None:
-    """All modules and ten thousand tests stay to the end: the collector need not look through them again and again."""
+    """Exclude the loaded modules and collected tests from garbage collection, to save time."""
     gc.freeze()
     gc.set_threshold(20_000)
 
 
 @pytest.fixture(autouse=True)
 def _journals_are_whole():
-    """What is done to a working copy behind its journal would not be committed, nor taken back."""
+    """Fail if an edit bypassed a working copy's journal. Such an edit would be neither committed nor undone."""
     made, begin = deque(maxlen=COPIES_LOOKED_AT), WorkingCopy.__init__
 
     def noting(copy, cib, *arguments, **keywords):
@@ -83,4 +83,4 @@ def _journals_are_whole():
         assert serialise(copy.base) == serialise(was), "the base of a working copy was changed"
         taken_back = copy.document.undo_for_redo(0)
         assert serialise(copy.cib) == serialise(copied), "a working copy was changed behind its journal"
-        copy.document.reverse(taken_back)  # it may belong to a fixture that lives on
+        copy.document.reverse(taken_back)  # the copy may belong to a fixture with a wider scope

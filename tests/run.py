@@ -44,42 +44,42 @@ CODE = (
     "tests",
 )
 TEST_HANGS_S = 400
-"""A test that takes so long is taken to hang. Neither this nor the next is a verdict on speed."""
+"""The timeout after which a test is considered hung. It is not a speed requirement."""
 HANGS = 20
-"""A stage that takes so many times what it usually does is ended."""
+"""A stage is terminated after this multiple of its usual duration."""
 IN_ONE_PROCESS = tuple(
     f"tests/{name}" for name in ("unit", "bad_input", "transcripts", "property", "differential", "wire", "guards")
 )
 """Tests that use one processor at a time. tests/selection.py says which of them are slow."""
 AGAIN_MAX = 5
-"""More failures than that are no accident."""
+"""Tests are not retried if more than this number failed."""
 EXTENDED_STAGES = ("slow", "conformance", "lab", "simulation", "inputs")
 TESTS_FAILED, NO_TESTS = 1, 5
 """Exit codes of pytest."""
 FULL_RUNS = ROOT / "build/full-test"
 INPUTS = "tests/lab/test_written_inputs.py"
-"""What looks at what the clusters of the stage before have left."""
+"""The test that checks the scheduler inputs saved by the lab stage."""
 
 
 @dataclass(frozen=True)
 class Stage:
-    """One command whose exit code counts."""
+    """One command of a test run."""
 
     name: str
     command: tuple[str, ...]
     quick: bool
     """Whether `--quick` runs it."""
     minutes: float
-    """What it takes on two cores."""
+    """The usual duration on two cores."""
     long_s: int = 0
     """The budget for its batch of long tests, by their declared times."""
     beside: str = ""
-    """A stage that mostly waits. This one asks no clock, and runs on what that one leaves of the processors."""
+    """A mostly idle stage, during which this stage runs at low priority."""
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """What came of a stage."""
+    """The result of a stage."""
 
     stage: Stage
     ok: bool
@@ -90,17 +90,16 @@ class Outcome:
 
 
 def pytest(*arguments: str) -> tuple[str, ...]:
-    """A pytest call that works from a checkout."""
     return (str(BIN / "python"), "-m", "pytest", "-q", *arguments)
 
 
 def pytest_at_once(*arguments: str, each: Literal["worksteal", "loadfile"] = "worksteal") -> tuple[str, ...]:
-    """The same in as many processes as there are processors; `loadfile`: the tests of a file stay together."""
+    """Return a pytest command with one worker per processor. `loadfile` keeps each file's tests in one worker."""
     return pytest("-n", str(os.cpu_count() or 1), "--dist", each, *arguments)
 
 
 def stages(full: bool) -> list[Stage]:
-    """All stages in the order in which they run: what fails fast comes first."""
+    """Return the stages in execution order, fastest first."""
     factor = 10 if full else 1
     return [
         Stage("lint", (str(BIN / "ruff"), "check", "."), True, 0.5),
@@ -116,7 +115,7 @@ def stages(full: bool) -> list[Stage]:
         ),
         Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", "slow and not lab"), False, 6 * factor, 100),
         Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 100),
-        # More clusters at once than processors would make nodes miss each other's signs of life.
+        # With more clusters than processors, nodes would miss heartbeats.
         Stage("lab", pytest_at_once("tests/lab", f"--ignore={INPUTS}"), False, 9 * factor, 1200),
         Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 300, beside="lab"),
         Stage("inputs", pytest(INPUTS), False, 1 * factor),
@@ -124,7 +123,7 @@ def stages(full: bool) -> list[Stage]:
 
 
 def main() -> int:
-    """Run the stages; 0 only when every one of them passed."""
+    """Run the stages, and return 0 if all of them passed."""
     parser = argparse.ArgumentParser(prog="./run test", description=__doc__.splitlines()[0] if __doc__ else "")
     group = parser.add_mutually_exclusive_group()
     group.add_argument("--quick", action="store_true", help="lint and fast tests only, about two minutes")
@@ -263,7 +262,7 @@ def run(stage: Stage, command: tuple[str, ...], environment: dict[str, str]) -> 
 
 @contextmanager
 def in_the_background(stage: Stage, environment: dict[str, str]) -> Iterator[tuple[subprocess.Popen[bytes], Path]]:
-    """The stage at the lowest priority, and the file of its output."""
+    """Start a stage at the lowest priority, with its output redirected to a file."""
     with tempfile.NamedTemporaryFile(prefix="pacekeeper-stage-") as log:
         process = subprocess.Popen(
             ("nice", "-n", "19", *stage.command),
@@ -274,7 +273,7 @@ def in_the_background(stage: Stage, environment: dict[str, str]) -> Iterator[tup
             stderr=subprocess.STDOUT,
             start_new_session=True,
         )
-        # Where Linux shares the processors among sessions, `nice` counts only within one; and each daemon has its own.
+        # With autogroup scheduling, `nice` applies only within a session, and each daemon has its own session.
         with suppress(OSError):
             Path(f"/proc/{process.pid}/autogroup").write_text("19")
         try:
@@ -286,7 +285,7 @@ def in_the_background(stage: Stage, environment: dict[str, str]) -> Iterator[tup
 
 
 def wait(stage: Stage, process: subprocess.Popen[bytes], log: Path) -> tuple[str, int]:
-    """Like `run`, for what is in the background."""
+    """Wait for a background stage, and return its output and exit code."""
     with watched(stage, process):
         code = process.wait()
     output = log.read_text(errors="replace")
@@ -312,7 +311,7 @@ def watched(stage: Stage, process: subprocess.Popen[bytes]) -> Iterator[None]:
 
 
 def report(outcomes: list[Outcome]) -> None:
-    """A line for each stage, what else is to be known, and the sums."""
+    """Summarise the run with one line per stage, any notes, and the totals."""
     lines = ["", "== stages"]
     names = [outcome.stage.name for outcome in outcomes]
     for each in outcomes:

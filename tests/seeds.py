@@ -1,5 +1,4 @@
-"""Random cases: the same ones in every ordinary run, so that its result says something about the code alone; with
-`./run test --full` some that nobody has tried yet, whose first seed is told."""
+"""Seeds for randomised tests. Ordinary runs use fixed seeds, while `./run test --full` draws and prints new ones."""
 
 from __future__ import annotations
 
@@ -13,7 +12,7 @@ ORDINARY = 1000
 
 
 def first_seed(what: str) -> int:
-    """Where to begin; `what` names the cases for whoever has to repeat a failure."""
+    """Return the first seed. `what` labels it in the output."""
     if not FULL:
         return ORDINARY
     first = SystemRandom().randrange(10**9)
@@ -22,7 +21,7 @@ def first_seed(what: str) -> int:
 
 
 def try_seeds(case: Callable[[int], int], count: int) -> int:
-    """Try a case with so many seeds; return the sum of what it returns. Whatever it raises has the seed with it."""
+    """Run a case with several seeds and return the sum of its results. An exception is annotated with its seed."""
     first = first_seed("these cases")
     total = 0
     for seed in range(first, first + count):

@@ -1,11 +1,11 @@
-"""How much work something is, counted in calls of functions: no load and no slow machine changes that."""
+"""Measures work in function calls, which do not depend on load or machine speed."""
 
 import cProfile
 from collections.abc import Callable
 
 
 def calls_of(work: Callable[[], object]) -> int:
-    """How many functions are called to do it, those of C included."""
+    """Return the number of function calls made, including calls to C functions."""
     profile = cProfile.Profile()
     profile.runcall(work)
     return sum(entry.callcount for entry in profile.getstats())

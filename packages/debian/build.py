@@ -1,4 +1,4 @@
-"""The package for Debian and Ubuntu. Source: deb-control(5), deb-triggers(5)."""
+"""Builds the package for Debian and Ubuntu. See deb-control(5) and deb-triggers(5)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SOURCES = Path(__file__).parent
 
 
 def build(scratch: Path, target: Path) -> Path:
-    """Make it in the directory `target`."""
+    """Build the package in `target` and return its path."""
     if shutil.which("dpkg-deb") is None:
         sys.exit("run: a Debian package takes dpkg-deb; for Fedora, RHEL and SUSE: ./run package --rpm")
     if not Path("/usr/bin", PYTHON).exists() and Path(os.environ.get("PYTHON", "")).name != PYTHON:

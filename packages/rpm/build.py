@@ -1,4 +1,4 @@
-"""The package for Fedora, RHEL and SUSE. rpmbuild only packs what is laid out here, so any distribution can make it."""
+"""Builds the RPM for Fedora, RHEL and SUSE. rpmbuild only packs prepared files, so it can run on any distribution."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ _POLICY = Path("/usr/share/selinux/packages/pacekeeper.cil")
 
 
 def build(scratch: Path, target: Path) -> Path:
-    """Make it in the directory `target`."""
+    """Build the package in `target` and return its path."""
     if shutil.which("rpmbuild") is None:
         sys.exit("run: rpmbuild is needed (Fedora, RHEL, SUSE: rpm-build; Debian, Ubuntu: rpm)")
     contents = Contents(scratch / "root")
-    # rpm removes the files of the version before only after %post: in one folder with them, they would be linked too.
+    # rpm removes the old version's files only after %post, so each version needs its own directory.
     changeable = contents.lay_out(HOME / "packaged" / contents.folder, _UNITS, FEDORA)
     contents.write(HOME / "beside-others", contents.filled(_HERE / "beside-others", {"DIVERSIONS": str(OWN_LIST)}))
     contents.write(HOME / "label", contents.filled(_HERE / "label", {"POLICY": str(_POLICY)}))
@@ -58,7 +58,7 @@ def build(scratch: Path, target: Path) -> Path:
 
 
 def _shared_with_others() -> list[Path]:
-    """How the paths begin that other packages have as well. Fedora has in /usr/bin what others have in /usr/sbin."""
+    """Return the path prefixes that other packages may also own. Fedora uses /usr/bin instead of /usr/sbin."""
     names = [*COMMANDS, pcs_wrapper.PROGRAM.name]
     programs = [place / name for place in (PROGRAMS, Path("/usr/bin")) for name in names]
     units = [_UNITS / name for name in (*NAMES, "heartbeat.service")]
@@ -67,7 +67,7 @@ def _shared_with_others() -> list[Path]:
 
 
 def _files(contents: Contents, changeable: list[Path]) -> Iterator[str]:
-    """For %files. The directories for state are made by %post, or each update would reset their modes."""
+    """Yield the entries of %files. %post creates the state directories, so that updates do not reset their modes."""
     whole = {HOME: "", Path("/usr/share", NAME): "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
     yield from (f"{kind}{path}" for path, kind in whole.items())
     yield f"%dir {_UNITS}/pacemaker.service.d"

@@ -1,4 +1,4 @@
-"""Nothing is defined that nothing uses."""
+"""The source defines no unused names."""
 
 import ast
 import re
@@ -14,13 +14,13 @@ FOR_LIBRARIES = {
     "_", "_print_message", "bottom_toolbar", "complete_event", "fullname", "get_code", "lex", "lex_document",
     "linkname", "max_size", "num_tickets", "optionxform", "readall", "should_exit",
 }  # fmt: skip
-"""What a library calls or reads."""
+"""Names that third-party libraries call or read."""
 FOR_OTHERS = {"INVALID", "padding"}
-"""Pacemaker's numbers for how an operation ended are listed without gaps; of a probe only the size counts."""
+"""Pacemaker's execution status codes are listed completely, and a probe's padding is never read."""
 
 
 def named_in_texts():
-    """What templates and scripts say, and the strings by which tables name functions."""
+    """Return the names that templates, scripts and lookup tables refer to as text."""
     found = set()
     for path in (path for name in SOURCE for path in (ROOT / name).rglob("*") if path.is_file()):
         if path.suffix in (".html", ".js"):

@@ -1,1 +1,1 @@
-"""What is on the wire and on disk, written down by a program and held against the released versions."""
+"""Compatibility tests for wire and storage formats."""

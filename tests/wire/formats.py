@@ -1,8 +1,10 @@
-"""The formats of the source tree that is the current directory, which may be that of a released version.
+"""Describes the wire and storage formats of the source tree in the current directory, which may be a released one.
 
-usage: python tests/wire/formats.py list       tag, fields and words of each; tests/wire/formats.txt is made so
-       python tests/wire/formats.py examples   the bytes of values with every field, kind and word, as JSON
-       python tests/wire/formats.py again      such JSON on standard input, decoded and encoded again
+usage: python tests/wire/formats.py list|examples|again
+
+- list: print the tags, fields and enumerated values, as in tests/wire/formats.txt.
+- examples: print encoded examples of every field and variant, as JSON.
+- again: read such examples from standard input, then decode and re-encode them.
 """
 
 import datetime
@@ -100,9 +102,9 @@ FORMATS = {
     ),
     "disk: a backup": (JSON, "host.backups.archive:_Contents"),
 }
-"""How each is encoded, and where its types are: today first, then in released versions that had another name."""
+"""The codec of each format, the current location of its types, and their locations in released versions."""
 EXAMPLES = 40
-"""Of each kind of message: more than a field has kinds or words."""
+"""The number of examples per message type. It exceeds the number of variants of any field."""
 DEEPEST = 12
 PLAIN = {
     kinds.AnyType: "any", kinds.BoolType: True, kinds.BytesType: b"bytes", kinds.FloatType: 1.5, kinds.NoneType: None,
@@ -111,7 +113,7 @@ PLAIN = {
 
 
 def type_of(places):
-    """None where this version has no such format."""
+    """Return a format's type, or None if this version does not have the format."""
     for place in places:
         module, _, names = place.partition(":")
         if is_here(module):
@@ -122,7 +124,7 @@ def type_of(places):
 
 
 def is_here(module):
-    """Whether this tree has it: an installed version must not stand in."""
+    """Return whether this source tree contains the module. An installed version must not substitute for it."""
     return Path(*module.split(".")).with_suffix(".py").exists()
 
 
@@ -140,7 +142,7 @@ def alternatives(kind):
 
 
 class Listing:
-    """Each structure is told once, where it is met first. Names of Python's classes are not in it."""
+    """Lists each structure once, at its first use, without Python class names."""
 
     def __init__(self):
         self.lines = []
@@ -188,7 +190,7 @@ class Listing:
 
 
 def example(kind, turn, depth=0):
-    """`turn` chooses among kinds and words, differently at each depth."""
+    """Return an example value. `turn` selects the variants, differently at each depth."""
 
     def one_of(choices):
         return choices[turn % len(choices)], turn // len(choices) + turn
