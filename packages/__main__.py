@@ -17,7 +17,9 @@ import rpm.build
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./run package", usage="%(prog)s [--rpm]")
     parser.add_argument("target", type=Path, help=argparse.SUPPRESS)
-    parser.add_argument("--rpm", action="store_true", help="for Fedora, RHEL and SUSE, and not for Debian and Ubuntu")
+    parser.add_argument(
+        "--rpm", action="store_true", help="build an RPM for Fedora, RHEL and SUSE instead of a Debian package"
+    )
     options = parser.parse_args()
     os.umask(0o022)
     build = rpm.build.build if options.rpm else debian.build.build

@@ -139,7 +139,7 @@ def main() -> int:
         metavar="STAGE",
         choices=names,
         action="append",
-        help=f"run this stage only, and those of other --only: {', '.join(names)}",
+        help=f"run only this stage (repeatable): {', '.join(names)}",
     )
     parser.add_argument(
         "--again",
@@ -299,7 +299,7 @@ def watched(stage: Stage, process: subprocess.Popen[bytes]) -> Iterator[None]:
 
     def end() -> None:
         process.kill()
-        print(f"== {stage.name}: ended, as it takes {HANGS} times what it usually does")  # noqa: T201
+        print(f"== {stage.name}: terminated after {HANGS} times its usual duration")  # noqa: T201
 
     watch = threading.Timer(stage.minutes * 60 * HANGS, end)
     watch.daemon = True

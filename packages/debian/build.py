@@ -23,10 +23,13 @@ SOURCES = Path(__file__).parent
 def build(scratch: Path, target: Path) -> Path:
     """Build the package in `target` and return its path."""
     if shutil.which("dpkg-deb") is None:
-        sys.exit("run: a Debian package takes dpkg-deb; for Fedora, RHEL and SUSE: ./run package --rpm")
+        sys.exit("run: a Debian package requires dpkg-deb. For Fedora, RHEL and SUSE, run './run package --rpm'")
     if not Path("/usr/bin", PYTHON).exists() and Path(os.environ.get("PYTHON", "")).name != PYTHON:
-        way = f"remove {sys.prefix}, and set PYTHON=/usr/bin/python3; for nodes that have it, set PYTHON={PYTHON}"
-        sys.exit(f"run: the environment has {PYTHON}, which is not this distribution's: {way}")
+        way = (
+            f"remove {sys.prefix} and set PYTHON=/usr/bin/python3, or set PYTHON={PYTHON} if the nodes have "
+            "that version"
+        )
+        sys.exit(f"run: the virtual environment uses {PYTHON}, which this distribution does not provide: {way}")
     contents = Contents(scratch / "root")
     changeable = contents.lay_out(HOME / "packaged", Path("/lib/systemd/system"), DEBIAN)
     for directory, mode in system_setup.DIRECTORIES.items():
