@@ -90,7 +90,7 @@ class Contents:
         place.chmod(mode_of(text))
 
 
-def brought_along() -> str:
+def bundled_packages() -> str:
     """Return the name and version of each bundled third-party package, one per line."""
     return "".join(f"{each.name} {each.version}\n" for each in _needed() if each.name != NAME)
 

@@ -12,7 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-from contents import DOCUMENTS, HOME, NAME, PYTHON, Contents, brought_along, changes
+from contents import DOCUMENTS, HOME, NAME, PYTHON, Contents, bundled_packages, changes
 
 from host.install import system_setup
 from ipc.system.linux_distribution import DEBIAN
@@ -45,7 +45,7 @@ def build(scratch: Path, target: Path) -> Path:
 
 
 def _add_documents(contents: Contents) -> None:
-    contents.write(DOCUMENTS / "copyright", contents.filled(SOURCES / "copyright", {}) + brought_along())
+    contents.write(DOCUMENTS / "copyright", contents.filled(SOURCES / "copyright", {}) + bundled_packages())
     contents.write(Path("/usr/share/lintian/overrides") / NAME, contents.filled(SOURCES / "lintian-overrides", {}))
     date = time.strftime("%a, %d %b %Y %H:%M:%S +0000", time.gmtime(contents.changed_at))
     maintainer = re.findall(r"(?m)^Maintainer: (.*)", (SOURCES / "control").read_text(encoding="utf-8"))[0]

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from contents import DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, brought_along, changes
+from contents import DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, bundled_packages, changes
 
 from host.commands import COMMANDS
 from host.install import pcs_wrapper
@@ -42,7 +42,7 @@ def build(scratch: Path, target: Path) -> Path:
         "SHARED": " ".join(map(str, _shared_with_others())),
         "BUNDLED": "".join(
             "Provides: bundled(python3dist({})) = {}\n".format(*line.lower().split())
-            for line in brought_along().splitlines()
+            for line in bundled_packages().splitlines()
         ),
         "FILES": "\n".join(_files(contents, changeable)),
     }

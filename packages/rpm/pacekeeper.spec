@@ -28,16 +28,16 @@ Recommends: (fence-agents-all or fence-agents), (iproute or iproute2), logrotate
 Suggests: corosync >= 3.1, corosync-qdevice, sbd
 @BUNDLED@
 %description
-Two or more machines watch each other, and when one fails, another takes over
-its services: the service address, the disk, the database, the web server.
+Pacekeeper monitors the nodes of a cluster. When one fails, it fences that node
+and fails over its virtual IP addresses, filesystems and services.
 
-It does the job of Heartbeat or of Corosync, Pacemaker, crmsh and resource
-agents, reads the same files, runs the same agents and answers the same
+It replaces Heartbeat, or Corosync, Pacemaker, crmsh and resource
+agents. It reads the same files, runs the same agents and provides the same
 commands. It can be installed beside Pacemaker, crmsh and pcs, and can run on
 Corosync, which cluster filesystems need.
 
-The Python packages that it needs come with it, unchanged. The terms of each
-are in its folder *.dist-info below /usr/lib/pacekeeper/packaged.
+Its Python dependencies are bundled unchanged. Their licences
+are in the *.dist-info directories in /usr/lib/pacekeeper/packaged.
 
 %install
 mkdir -p "%{buildroot}"

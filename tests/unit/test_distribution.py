@@ -1,4 +1,4 @@
-"""Which family a machine is of."""
+"""Detection of the Linux distribution family, and its package names."""
 
 import pytest
 
@@ -21,11 +21,11 @@ from ipc.system.linux_distribution import DEBIAN, FAMILIES, FEDORA, RHEL, SUSE, 
         ("", DEBIAN),
     ],
 )
-def test_a_distribution_is_known_by_its_name_or_by_those_that_it_is_like(text, family):
+def test_family_is_detected_from_id_or_id_like(text, family):
     assert family_of(text.splitlines(keepends=True)) == family
 
 
-def test_each_has_its_own_way_to_a_package():
+def test_install_command_uses_the_familys_package_manager():
     assert [family.install("chrony") for family in (DEBIAN, FEDORA, SUSE)] == [
         "apt-get install chrony",
         "dnf install chrony",
@@ -33,7 +33,7 @@ def test_each_has_its_own_way_to_a_package():
     ]
 
 
-def test_packages_have_the_names_of_the_family_or_of_that_which_it_is_made_of():
+def test_package_names_are_translated_for_each_family():
     assert [family.install("resource-agents-cloud", "awscli", "apache2", "resource-agents") for family in FAMILIES] == [
         "apt-get install resource-agents awscli apache2",
         "apt-get install resource-agents-base resource-agents-extra apache2",

@@ -1,4 +1,4 @@
-"""No page names a file, a heading or a module that is not there."""
+"""Every file, heading and module that the documentation refers to exists."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def is_there(dotted: str) -> bool:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_whatever_a_page_names_is_there(page: Path) -> None:
+def test_references_resolve(page: Path) -> None:
     text = page.read_text()
     assert list(dead_links(page)) == []
     assert [name for name in FILE.findall(text) if not (ROOT / name).exists()] == []

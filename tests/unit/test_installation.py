@@ -1,4 +1,4 @@
-"""What an installation puts in place: commands that start whatever lies around, with a C compiler and without one."""
+"""Installed commands and wheels, built with and without a C compiler."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ installed = pytest.mark.skipif(
 
 @installed
 @pytest.mark.parametrize("command", ["crm", "crm_node", "crm_verify"])
-def test_a_command_is_led_astray_by_nothing_that_lies_around(tmp_path: Path, command: str) -> None:
+def test_commands_ignore_pythonpath_and_the_working_directory(tmp_path: Path, command: str) -> None:
     for name in ("crmsh", "host", "ipc", "re"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('this is another package')")
     (tmp_path / "link").symlink_to(INSTALLED / command)
@@ -44,7 +44,7 @@ def test_a_command_is_led_astray_by_nothing_that_lies_around(tmp_path: Path, com
 
 
 @installed
-def test_a_command_is_known_by_its_name() -> None:
+def test_controller_identifies_a_command_by_its_name() -> None:
     """To the controller, which notes who changed the CIB."""
     with subprocess.Popen([INSTALLED / "crm"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as shell:
         end = time.monotonic() + WAIT_S
@@ -78,7 +78,7 @@ def commands(made: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.skipif(shutil.which("cc") is None, reason="there is no C compiler (Debian: gcc, libc6-dev)")
-def test_a_wheel_with_programs_is_for_machines_like_this_one(sources: Path, tmp_path: Path) -> None:
+def test_wheel_with_compiled_launchers_is_platform_specific(sources: Path, tmp_path: Path) -> None:
     made = wheel(sources, tmp_path, os.environ["PATH"])
     assert made.name.endswith(f"-py3-none-linux_{os.uname().machine}.whl")
     found = commands(made)

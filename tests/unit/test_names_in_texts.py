@@ -1,4 +1,4 @@
-"""Programs that stand in strings are run by few and long tests, and no checker sees what they import."""
+"""Imports in programs that are embedded in strings resolve. No linter checks them, and few tests run them."""
 
 import re
 from importlib import import_module
@@ -17,7 +17,7 @@ def exists(module, name):
     return hasattr(found, name) or (hasattr(found, "__path__") and find_spec(f"{module}.{name}") is not None)
 
 
-def test_what_the_lab_and_the_benches_import_is_there():
+def test_embedded_imports_resolve():
     paths = [path for folder in ("tests/lab", "lab", "bench") for path in (ROOT / folder).rglob("*.py")]
     wanted = {
         (module, name, path.name)

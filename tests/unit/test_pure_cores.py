@@ -1,6 +1,7 @@
-"""Which modules may touch the outside world; all others are cores: events in, effects out.
+"""Cores perform no I/O.
 
-A new module is a core unless it, or its room, is named here. `pathlib` alone may be used for names of files.
+Every module is a core unless it or its subpackage is listed here as an I/O shell. A core may use `pathlib` only for
+file names.
 """
 
 import ast
@@ -86,18 +87,18 @@ def reaches_outside(tree: ast.Module) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("path", cores(), ids=lambda path: ".".join(path.relative_to(ROOT).with_suffix("").parts))
-def test_a_core_does_not_reach_outside(path: Path) -> None:
+def test_core_performs_no_io(path: Path) -> None:
     assert list(reaches_outside(ast.parse(path.read_text(encoding="utf-8")))) == []
 
 
-def test_the_list_of_shells_names_nothing_that_is_gone() -> None:
+def test_listed_shells_exist() -> None:
     places = {f"{package}.{shell}": ROOT.joinpath(package, *shell.split("."))
               for package, shells in SHELLS.items() for shell in shells}  # fmt: skip
     gone = [shell for shell, place in places.items() if not (place.is_dir() or place.with_suffix(".py").exists())]
     assert gone == []
 
 
-def test_a_core_that_asks_for_the_time_is_found() -> None:
+def test_clock_access_is_detected() -> None:
     assert list(reaches_outside(ast.parse("def f():\n    import time\n    return time.time()\n"))) == [
         "2: imports time"
     ]

@@ -1,4 +1,4 @@
-"""The modules that a release's contracts name have all that they offered then."""
+"""The Python names that released versions documented are still available."""
 
 import ast
 import re
@@ -41,7 +41,7 @@ def offered(commit, page):
 
 
 @pytest.mark.parametrize("commit", CONTRACTS)
-def test_all_that_a_release_named_is_there(commit):
+def test_released_names_can_be_imported(commit):
     page = released(commit, CONTRACTS[commit])
     if page is None:
         pytest.skip("the released version is not in the history")

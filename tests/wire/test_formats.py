@@ -1,4 +1,4 @@
-"""No name in Python may change what is on the wire or on disk, and what was released is understood both ways."""
+"""Wire and storage formats match their snapshot, and are compatible with released versions in both directions."""
 
 import json
 import subprocess
@@ -22,7 +22,7 @@ def formats(tree, what, given=None):
     return done.stdout
 
 
-def test_the_formats_are_as_they_were_written_down():
+def test_formats_match_the_snapshot():
     """Messages only gain optional fields, or kinds that are sent once all members know them. Then:
 
     python tests/wire/formats.py list >tests/wire/formats.txt
@@ -33,7 +33,7 @@ def test_the_formats_are_as_they_were_written_down():
 
 
 @pytest.mark.parametrize("commit", RELEASES, ids=lambda commit: commit[:7])
-def test_what_a_released_version_writes_comes_back_to_it_whole(commit, tmp_path):
+def test_released_data_survives_a_round_trip(commit, tmp_path):
     try:
         take_out(commit, tmp_path)
     except NotInHistory as error:
