@@ -1,8 +1,8 @@
 home=/usr/lib/pacekeeper
 version=@FOLDER@
 
-# Daemons and tools that run go on with the version they began with: each has a folder of its own, made of hard links to
-# the package's files in $1, so that those can be replaced at any time.
+# Running daemons and tools keep the version that they started with. Each version has its own directory of hard links to
+# the package's files in $1, so an update can replace those files at any time.
 add_version() {
     mkdir -p "$home/versions/$version"
     cp -alf "$1/." "$home/versions/$version/"
@@ -15,7 +15,7 @@ use_version() {
     "$home/current/bin/pacekeeper" install
 }
 
-# Where the node can't leave in good order this fails, and the package stays.
+# If the node cannot shut down cleanly, this fails and the package stays installed.
 leave() {
     "$home/current/bin/heartbeat" stop
     "$home/current/bin/pacekeeper" uninstall

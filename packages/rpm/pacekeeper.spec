@@ -1,6 +1,6 @@
 # build.py fills this in. Source: RPM's manual, "Spec file format", "Trigger scriptlets" and "File triggers".
 
-# The files are packed as they are: stripped, compiled anew or with another time, they would not be what was tested.
+# Pack the files exactly as they were tested: do not strip, recompile or touch them.
 %global __spec_install_post %{nil}
 %global debug_package %{nil}
 %global _build_id_links none
@@ -8,7 +8,7 @@
 %global use_source_date_epoch_as_buildtime 1
 %global clamp_mtime_to_source_date_epoch 1
 %global _buildhost localhost
-# What every rpm since 4.14 reads, in FIPS mode too.
+# Every rpm since 4.14 reads these formats, also in FIPS mode.
 %global _binary_payload w3.gzdio
 %global _binary_filedigest_algorithm 8
 
@@ -18,7 +18,7 @@ Release: @RELEASE@
 Summary: High-availability cluster manager
 License: Apache-2.0
 Group: System Environment/Daemons
-# The libraries in it are for nobody else, and the names of packages differ between distributions.
+# The bundled libraries are private, and package names differ between distributions.
 AutoReqProv: no
 Requires: /usr/bin/@PYTHON@, glibc >= @GLIBC@, (libgcc or libgcc_s1), (procps-ng or procps), (shadow-utils or shadow)
 Requires(post): /usr/bin/@PYTHON@, coreutils, grep, (shadow-utils or shadow), (policycoreutils if selinux-policy)
@@ -88,7 +88,7 @@ fi
 %filetriggerpostun -P 1000 -- @SHARED@
 [ ! -x /usr/lib/pacekeeper/beside-others ] || /usr/lib/pacekeeper/beside-others gone
 
-# In an update no file is removed, so that the trigger above is not run after the script of the version before.
+# An update removes no file, so the trigger above does not run after the old version's script.
 %triggerpostun -- pacemaker, corosync
 [ ! -x /usr/lib/pacekeeper/beside-others ] || /usr/lib/pacekeeper/beside-others gone
 
