@@ -77,7 +77,7 @@ def test_it_has_not_the_rights_of_root(place: Path) -> None:
 def test_one_that_hangs_is_ended_with_all_that_it_started(place: Path) -> None:
     text = "#!/bin/sh\nsetsid sh -c 'sleep 300 & sleep 300' &\nyes | tail -c 100000\n"
     ended = run(wanted(script(place, text), timeout_ms=500))
-    assert ended.problem == "it did not end within 500 ms and was killed"
+    assert ended.problem == "timed out after 500 ms and was killed"
     end = time.monotonic() + WAIT_S
     while marked():
         assert time.monotonic() < end

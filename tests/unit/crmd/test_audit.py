@@ -40,7 +40,7 @@ def test_an_asker_is_a_program_a_user_and_a_door() -> None:
     acting = Requester("root", 0, "cibadmin", 7, acts_for="bob")
     assert acting.describe("n1") == "cibadmin.7 (root for bob on n1)"
     remote = Requester("anna", -1, "crm_mon", address="192.0.2.7")
-    assert remote.describe("n1") == "crm_mon (anna from 192.0.2.7 by way of n1)"
+    assert remote.describe("n1") == "crm_mon (anna from 192.0.2.7 via n1)"
     assert remote.fields == {"user": "anna", "door": "remote port", "address": "192.0.2.7", "program": "crm_mon"}
 
 
@@ -58,7 +58,7 @@ REFUSED = "notice: crm.1234 (anna on n1) may not "
         (CleanupResource(1, "a"), Done(1), f"{DONE}clean up failures of a on all nodes "),
         (Fence(1, "n2", "off"), Done(1), f"{DONE}fence n2 (off) "),
         (ConfirmFenced(1, "n2"), Failed(1, 4, "no"), f"{REFUSED}confirm that n2 is down: no "),
-        (FenceHistory(1, cleanup=True), Done(1), f"{DONE}clean up the history of fencing of all nodes "),
+        (FenceHistory(1, cleanup=True), Done(1), f"{DONE}clean up the fencing history of all nodes "),
         (
             UpdateAttribute(1, "n2", "standby", "on", "forever"),
             Done(1),
@@ -144,4 +144,4 @@ def test_of_a_flood_the_first_lines_are_told_and_then_numbers(monkeypatch: pytes
 
     asyncio.run(flood())
     assert [note.text for note in seen[:3]] == ["no 0", "no 1", "no, bob"]
-    assert [(note.fields["times"], note.text.endswith("the last time: no 99")) for note in seen[3:]] == [(98, True)]
+    assert [(note.fields["times"], note.text.endswith("most recently: no 99")) for note in seen[3:]] == [(98, True)]

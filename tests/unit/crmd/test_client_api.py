@@ -262,7 +262,7 @@ def test_while_the_node_starts_the_tool_says_what_waits_for_it(tmp_path: Path) -
     with socket.socket(socket.AF_UNIX) as heartbeat:
         heartbeat.bind(str(here.heartbeat_socket))
         heartbeat.listen()
-        with pytest.raises(NotConnected, match="it is starting: 'crm cluster wait_for_startup'"):
+        with pytest.raises(NotConnected, match="it is starting; run 'crm cluster wait_for_startup'"):
             Client.connect(here)
 
 

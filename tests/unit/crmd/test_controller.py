@@ -179,7 +179,7 @@ def test_a_node_whose_clock_is_not_the_dcs_says_so_and_when_they_agree_again() -
 
     assert [line.partition(":")[0] for line in cluster.told("clock.apart")] == ["n2"]
     assert "90 s ahead of that of the DC n1: failure-timeout" in cluster.told("clock.apart")[0]
-    assert cluster.told("clock.agrees") == ["n2: this node's clock and that of the DC n1 agree again"]
+    assert cluster.told("clock.agrees") == ["n2: this node's clock is in sync with the DC n1 again"]
 
 
 def test_a_dead_process_is_found_by_its_monitor_counted_and_recovered() -> None:
@@ -563,7 +563,11 @@ def test_the_order_start_and_end_of_a_fencing_are_each_logged_once() -> None:
     cluster.settle()
     told = [note.text for _, _, note in cluster.notes if note.level == "notice" and note.event.startswith("fence.")]
 
-    assert told == ["fencing n2 (reboot)", "n2 is to be fenced: peer is no longer part of the cluster", "n2 was fenced"]
+    assert told == [
+        "fencing n2 (reboot)",
+        "Fencing of n2 requested: peer is no longer part of the cluster",
+        "n2 was fenced",
+    ]
 
 
 def test_a_node_that_was_fenced_is_not_fenced_again_because_the_only_controller_left_was_restarted() -> None:
@@ -631,7 +635,7 @@ def test_a_third_node_joins_without_a_vote_and_gets_one_by_a_configuration_chang
     cluster.install(*cluster.names)
     cluster.settle()
     assert not any("@n3" in line for line in cluster.trace if "schedule" in line)
-    told = "n3 takes part without a vote and runs nothing: 'crm node add n3' gives it one."
+    told = "Members without a vote cannot run resources: n3. To add them to the cluster, run 'crm node add n3'."
     assert told in cluster.state("n1").advice
 
     cluster.ask("n3", ApplyCib(1, (add_node("n3", "n3"),)))

@@ -245,8 +245,10 @@ def test_a_policy_engine_that_dies_is_asked_again() -> None:
     cluster.settle()
 
     everything_runs_once(cluster)
-    assert cluster.told("schedule.failed") == ["n1: nothing is decided: the worker died"]  # once, though it was twice
-    assert not [text for text in cluster.state("n1").advice if "nothing is decided" in text]
+    assert cluster.told("schedule.failed") == [
+        "n1: the scheduler failed, so no resources can be started, stopped or recovered: the worker died"
+    ]  # once, though it was twice
+    assert not [text for text in cluster.state("n1").advice if "scheduler failed" in text]
 
 
 def test_an_order_that_is_lost_counts_as_failed_after_its_time_and_the_resource_is_recovered() -> None:

@@ -94,8 +94,8 @@ def test_what_got_worse_is_told_and_who_is_out_of_reach_by_that() -> None:
     it = Cluster(replies=replies)
     asyncio.run(it.check.check())
     assert [(event.kind, event.values["node"], event.values["desc"]) for event in it.events] == [
-        ("fencing", "n2", "fencing device power fails for n2 (asked on n1): no such outlet"),
-        ("fencing", "n2", "nothing can fence n2 now: when it is lost, its services stay down"),
+        ("fencing", "n2", "fencing device power fails for n2 (tested from n1): no such outlet"),
+        ("fencing", "n2", "no working device can fence n2: if the node fails, its services will not fail over"),
     ]
 
 

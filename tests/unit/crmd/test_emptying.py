@@ -23,5 +23,5 @@ def test_only_the_decision_is_held_back_and_only_where_nothing_fences(
 
 def test_people_are_told_what_is_waited_for() -> None:
     (sentence,) = drain_notices(("n2", "n3"), fencing=False)
-    assert sentence.startswith("heartbeat died on n2, n3: nothing is started elsewhere before")
+    assert sentence.startswith("heartbeat died on n2, n3. Failover is delayed until")
     assert drain_notices(("n2",), fencing=True) == drain_notices((), fencing=False) == ()

@@ -67,7 +67,7 @@ def test_a_fencing_goes_before_a_test() -> None:
     cluster.give("n1", ClientAsked(2, Fence(1, "n2", "reboot")))
     refused = reply(cluster)
     assert isinstance(refused, Failed)
-    assert refused.text == "n1: n2 is being fenced, which goes first: test again when that is over"
+    assert refused.text == "n1: the test was cancelled because n2 is being fenced; try again afterwards"
 
 
 def test_who_may_not_change_the_status_can_only_see_the_last_test() -> None:

@@ -101,7 +101,7 @@ def cluster(files: Files) -> Iterator[Stage]:
 def test_a_new_key_replaces_the_old_one_on_all_members(cluster: Stage, files: Files) -> None:
     told: list[str] = []
     assert rotate_key(Tool(cluster, "n2"), told.append) == ()  # type: ignore[arg-type]
-    assert told == ["key 2 is new on n1, n2, n3", "all of them seal with it", "the old keys are gone"]
+    assert told == ["added key 2 on n1, n2, n3", "all members now use the new key", "removed the old keys"]
     assert len(set(files.data.values())) == 1
     assert files.keys("n1").keys.keys() == {2}
     assert files.keys("n1").active.method == "aes256-gcm"
@@ -148,14 +148,14 @@ def test_who_is_off_is_named_and_has_the_old_key(cluster: Stage, files: Files) -
 
 def test_what_one_member_can_not_do_is_done_nowhere(cluster: Stage, files: Files) -> None:
     files.broken["n2"] = "ha.cf:3: error: no such device"
-    with pytest.raises(ClientError, match="nothing was changed anywhere") as caught:
+    with pytest.raises(ClientError, match="no files were changed") as caught:
         Tool(cluster, "n1").change_files(SealWith(1))
     assert caught.value.details == ("n2: ha.cf:3: error: no such device",)
     files.broken.clear()
     files.data["n2"] = b"auth 7\n1 sha1 old\n7 sha1 by-hand\n"
     with pytest.raises(ClientError) as caught:
         Tool(cluster, "n1").change_files(AddNode("n4"))
-    assert caught.value.details == ("n2 would seal with its key 7, which n1, n3 would not have",)
+    assert caught.value.details == ("n2 would use key 7 in authkeys, which would be missing on n1, n3",)
 
 
 def test_a_member_that_can_not_change_its_files_is_waited_for_by_nobody(cluster: Stage) -> None:
@@ -163,13 +163,13 @@ def test_a_member_that_can_not_change_its_files_is_waited_for_by_nobody(cluster:
     cluster.kill_controller("n2")
     cluster.run(3000)
     cluster.settle()
-    with pytest.raises(ClientError, match="of a version that can do it"):
+    with pytest.raises(ClientError, match="a version that supports"):
         Tool(cluster, "n1").change_files(None)
 
 
 def test_a_key_replaced_in_all_files_is_not_applied_as_a_side_effect(cluster: Stage, files: Files) -> None:
     files.running = files.keys("n1")
     files.data = dict.fromkeys(files.data, b"auth 1\n1 sha1 new\n")
-    with pytest.raises(ClientError, match="nothing was changed anywhere") as caught:
+    with pytest.raises(ClientError, match="no files were changed") as caught:
         Tool(cluster, "n1").change_files(AddNode("n4"))
     assert "on n1 would disconnect it from n2, n3" in caught.value.details[0]

@@ -61,12 +61,12 @@ def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
     chronicle = watching()
     lost = NodeLost(100_000, "n3", 99_000)
     assert look(chronicle, [lost], mail(state="waits", awaited=("n3",)), 100_250, idle=False) == []
-    assert describe_incident(chronicle.open[0], 100_500).endswith("mail still away, for at most 4 s so far")
+    assert describe_incident(chronicle.open[0], 100_500).endswith("mail still down, for at most 4 s so far")
 
     facts = [fenced(101_000), done(103_000, "start", "n2", took=500)]
     (incident,) = look(chronicle, facts, mail("n2"), 103_250)
     assert describe_incident(incident, 200_000) == (
-        "n3 lost (no answer on any link); fenced after 1.0 s; mail on n2 after 3.0 s, away for 1 to 6 s. "
+        "n3 lost (no answer on any link); fenced after 1.0 s; mail on n2 after 3.0 s, down for 1 to 6 s. "
         "Left to do then: start n3 again"
     )
     assert chronicle.open == []
@@ -172,9 +172,11 @@ def test_the_file_is_bounded_by_size_and_age_and_survives_a_line_that_was_cut(tm
 def test_the_soak_finds_bounds_that_do_not_hold():
     rows = [*(n / 10 for n in range(100)), *(20 + n / 10 for n in range(100))]
     assert compare(rows, [Outage("db", 8000, 11_000, 19_000, 20_000)]) == (1, [])
-    assert "rows were taken" in compare(rows, [Outage("db", 4000, 5000, 19_000, 20_000)])[1][0]
-    assert "at most 4.0 s told" in compare(rows, [Outage("db", 16_000, 17_000, 19_000, 20_000)])[1][0]
-    assert "at most 0.0 s told" in compare(rows, [])[1][0]
+    assert "rows were accepted" in compare(rows, [Outage("db", 4000, 5000, 19_000, 20_000)])[1][0]
+    assert (
+        "at most 4.0 s of downtime was reported" in compare(rows, [Outage("db", 16_000, 17_000, 19_000, 20_000)])[1][0]
+    )
+    assert "at most 0.0 s of downtime was reported" in compare(rows, [])[1][0]
 
 
 def test_at_least_does_not_begin_with_a_look_that_has_found_nothing_out():
@@ -235,7 +237,7 @@ def test_a_node_that_stood_still_tells_of_that_time_where_nobody_else_can():
     ]
     facts = [fact for at, event in events for fact in collector.facts(event, [], document(), at, at)]
     (incident,) = look(watching("n3"), [*facts, done(24_000, "probe", "n3")], mail("n3"), 24_250)
-    assert describe_incident(incident, 30_000) == "n3 lost (it paused); mail on n3 after 1.2 s, away for at most 17 s"
+    assert describe_incident(incident, 30_000) == "n3 lost (it paused); mail on n3 after 1.2 s, down for at most 17 s"
     assert merged([incident], 30_000) == [incident]
     of_another = seen("n1", 12_000, most=13_000)
     assert merged([incident, msgspec.structs.replace(of_another, ended=24_000)], 30_000)[0].seen_by == ["n1"]

@@ -236,7 +236,7 @@ def test_a_refresh_does_not_forget_that_the_guest_may_still_come(node: str) -> N
 
     assert hosts.recorded(TARGET) == [("monitor", TARGET)]
     assert len(hosts.end()) == 1
-    assert f"not forgotten, since it may be migrating there: vm on {TARGET}" in cluster.answers[-1][-1].text
+    assert f"skipped because a live migration may be in progress: vm on {TARGET}" in cluster.answers[-1][-1].text
 
 
 def test_a_target_whose_history_goes_with_a_fenced_source_is_probed_before_the_guest_starts(hosts: Hosts) -> None:

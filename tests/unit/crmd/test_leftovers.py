@@ -48,7 +48,8 @@ def test_a_deleted_resource_is_cleaned_up_by_name_and_it_is_told_what_may_still_
     cluster = with_a_resource_that_can_not_be_stopped()
     node = cluster.where("old")[0]
     assert forgotten(cluster, CleanupResource(5, "old")) == (
-        f"old is no longer configured, and forgotten; what may still run (old on {node}) has to be stopped by hand"
+        f"cleared the state of old, which is no longer configured; "
+        f"these resources may still be running and must be stopped by hand: old on {node}"
     )
     assert "old" not in document(cluster)
     assert 'id="kept"' in document(cluster)
@@ -70,7 +71,7 @@ def test_a_cleanup_of_everything_does_not_lose_sight_of_what_runs_and_is_to_be_s
     cluster.ask(node, ApplyCib(2, (DELETE_OLD,)))
     cluster.run(200)
     told = forgotten(cluster, CleanupResource(3, refresh=True))
-    assert told.endswith(f"no longer configured, and stopped as soon as the cluster may: old on {node}")
+    assert told.endswith(f"no longer configured, and will be stopped as soon as possible: old on {node}")
     assert cluster.where("old") == [node]
     cluster.ask(node, ApplyCib(4, (set_property("maintenance-mode", "false"),)))
     cluster.run(200)
@@ -93,7 +94,7 @@ def test_counts_and_promotion_scores_go_with_a_name_that_nothing_has_any_more() 
         cluster.ask("n1", ApplyCib(number, (request,)))
         cluster.run(100)
     assert document(cluster).count("old") > 3
-    assert forgotten(cluster, CleanupResource(9, "old")) == "old is no longer configured, and forgotten"
+    assert forgotten(cluster, CleanupResource(9, "old")) == "cleared the state of old, which is no longer configured"
     left = document(cluster)
     assert "master-older" in left
     assert "old" not in left.replace("older", "")
@@ -105,7 +106,7 @@ def _id(name: str) -> str:
 
 def test_a_name_that_was_never_there_is_told_as_such() -> None:
     cluster = with_a_resource_that_can_not_be_stopped()
-    assert forgotten(cluster, CleanupResource(5, "other")) == "there is nothing to clean up of other"
+    assert forgotten(cluster, CleanupResource(5, "other")) == "nothing to clean up for other"
 
 
 def test_the_last_failure_goes_with_the_count_and_nothing_else() -> None:
@@ -134,7 +135,7 @@ def test_a_cleanup_by_name_that_meets_a_deletion_gives_up_only_what_the_cluster_
         cluster.run(200)
         told = forgotten(cluster, CleanupResource(2, "old", refresh=True))
         cluster.run(5000)
-        assert (f"stopped as soon as the cluster may: old on {node}" in told) == is_kept
+        assert (f"will be stopped as soon as possible: old on {node}" in told) == is_kept
         assert cluster.where("old") == ([] if is_kept else [node])
 
 

@@ -74,7 +74,7 @@ def test_errors_of_ha_cf_are_told_with_their_lines(config: Path) -> None:
 def test_errors_of_haresources_refuse_the_import(config: Path) -> None:
     (config / "haresources").write_text("node1.example.com Filesystem::x\n")
     ha_cf = read_ha_cf_in_subprocess(config, "node1.example.com")
-    with pytest.raises(ImportRefused, match=r"haresources:1: error: Filesystem has wrong arguments"):
+    with pytest.raises(ImportRefused, match=r"haresources:1: error: invalid arguments for Filesystem"):
         read_plan(config, ha_cf)
 
 

@@ -68,7 +68,7 @@ def test_auto_failback_sets_the_stickiness(auto_failback: Literal["on", "off", "
 
 def test_without_a_stonith_line_the_shared_filesystem_is_named_in_a_warning() -> None:
     _, warning = imported(WEB).warnings
-    assert "fs_var_www_html (/dev/sdb1) can be mounted by two nodes at once" in warning
+    assert "two nodes can mount fs_var_www_html (/dev/sdb1) at the same time" in warning
 
 
 def test_a_script_of_resource_d_goes_before_one_of_init_d_and_gets_its_arguments_by_position() -> None:
@@ -109,14 +109,14 @@ def test_an_ipv6_address_is_run_by_the_agent_for_addresses() -> None:
 def test_a_service_without_a_script_is_the_unit_of_that_name() -> None:
     plan = imported("node1.example.com nginx\n")
     assert plan.groups[0].members[0].agent == "systemd:nginx"
-    assert "no script" not in plan.warnings[0]
-    assert "no script 'nginx'" in imported("node1.example.com nginx::argument\n").warnings[0]
+    assert "was not found" not in plan.warnings[0]
+    assert "script 'nginx' was not found" in imported("node1.example.com nginx::argument\n").warnings[0]
 
 
 def test_a_script_that_is_nowhere_is_imported_with_a_warning_that_names_the_line() -> None:
     plan = imported("# services\nnode1.example.com nowhere\n")
     assert plan.groups[0].members[0].agent == "lsb:nowhere"
-    assert plan.warnings[0].startswith("/etc/ha.d/haresources:2: warning: there is no script 'nowhere'")
+    assert plan.warnings[0].startswith("/etc/ha.d/haresources:2: warning: script 'nowhere' was not found")
 
 
 def test_several_lines_of_one_node_get_different_ids() -> None:
@@ -175,14 +175,14 @@ def test_plugins_that_no_fence_agent_replaces_stay_what_they_are(line: str, para
 
 
 STONITH_MALFORMED = [
-    ("stonith baytech /nowhere", "stonith: the parameter file can't be read: '/nowhere'; expected the parameters of baytech"),
-    ("stonith_host * null node1 node2", "stonith_host: no such type of device: 'null'; expected a fence agent (fence_*), external/*, or one of"),
-    ("stonith_host * external/a/b a=b", "stonith_host: no such type of device: 'external/a/b'; expected a fence agent"),
+    ("stonith baytech /nowhere", "stonith: cannot read the parameter file: '/nowhere'; expected the parameters of baytech"),
+    ("stonith_host * null node1 node2", "stonith_host: unknown device type: 'null'; expected a fence agent (fence_*), external/*, or one of"),
+    ("stonith_host * external/a/b a=b", "stonith_host: unknown device type: 'external/a/b'; expected a fence agent"),
     ("stonith_host * external/ipmi n2 secret", "stonith_host: external/ipmi has 2 parameters; expected 5 (hostname, ipaddr"),
-    ("stonith_host * fence_x secret", "stonith_host: parameter 1 of fence_x has no name; expected name=value words"),
+    ("stonith_host * fence_x secret", "stonith_host: parameter 1 of fence_x has no name; expected name=value pairs"),
     ("stonith_host * baytech 10.0.0.3 secret", "stonith_host: baytech has 2 parameters; expected 3 (ip, username, password)"),
     ("stonith_host * baytech 10.0.0.3 a secret b", "stonith_host: baytech has 4 parameters; expected 3 (ip, username"),
-    ("stonith_host * baytech", "stonith_host: baytech has no parameters; expected 3 (ip, username, password)"),
+    ("stonith_host * baytech", "stonith_host: missing parameters for baytech; expected 3 (ip, username, password)"),
 ]  # fmt: skip
 """Lines of ha.cf that can't become devices, and what is said of them; never a word that may be a password."""
 
@@ -198,7 +198,9 @@ def test_a_stonith_line_that_makes_no_device_refuses_the_import(line: str, expec
 def test_a_node_that_ha_cf_does_not_have_is_refused_with_its_line() -> None:
     with pytest.raises(ImportRefused) as caught:
         imported("\nnode3.example.com httpd\n")
-    assert str(caught.value).startswith("/etc/ha.d/haresources:2: error: ha.cf knows no such node: 'node3.example.com'")
+    assert str(caught.value).startswith(
+        "/etc/ha.d/haresources:2: error: the node is not listed in ha.cf: 'node3.example.com'"
+    )
 
 
 def test_the_request_is_well_formed_and_quotes_what_has_to_be_quoted() -> None:
@@ -239,7 +241,7 @@ def test_a_script_without_status_is_started_once_and_not_monitored(tmp_path: Pat
     plan = plan_import(lines, settings, lambda _: "resource.d", status_reader((tmp_path,)))
     watched = {member.type: "monitor" in [op.name for op in member.operations] for member in plan.groups[0].members}
     assert watched == {"freeport": False, "own": True, "passed": True, "older": True}
-    assert "haresources:1: warning: the script 'freeport' knows no 'status'" in plan.warnings[0]
+    assert "haresources:1: warning: the script 'freeport' has no 'status' action" in plan.warnings[0]
 
 
 def test_the_import_goes_into_an_empty_cib_as_one_change() -> None:

@@ -132,7 +132,9 @@ class TestOpenOrders:
 
         self.orders.table(ResourceTable((running,), (), None))
 
-        assert take(self.outbox) == [TellDc(OrderDone("1:3:0:u", "failed", "lost with the executor"))]
+        assert take(self.outbox) == [
+            TellDc(OrderDone("1:3:0:u", "failed", "the request was lost when the executor restarted"))
+        ]
         assert [each.resource for each in self.orders.in_flight()] == ["b"]
 
     def test_what_was_ordered_after_the_hello_that_a_slow_lrmd_answers_is_still_open(self) -> None:
@@ -142,7 +144,9 @@ class TestOpenOrders:
 
         self.orders.table(ResourceTable((), (), None))
 
-        assert take(self.outbox) == [TellDc(OrderDone("1:3:0:u", "failed", "lost with the executor"))]
+        assert take(self.outbox) == [
+            TellDc(OrderDone("1:3:0:u", "failed", "the request was lost when the executor restarted"))
+        ]
         assert [each.resource for each in self.orders.in_flight()] == ["b"]
 
     def test_the_result_that_a_new_lrmd_tells_without_the_request_ends_the_order(self) -> None:
@@ -234,7 +238,7 @@ class TestStopping:
 
         self.stop.finished(done)
         assert take(self.outbox)[-2:] == [
-            ToHeartbeat(Reset("b could not be stopped on a node that must not run it")),
+            ToHeartbeat(Reset("b could not be stopped, but must not keep running on this node")),
             EverythingStopped(("b",), may_go_on=False),
         ]
 

@@ -106,4 +106,4 @@ def test_an_earlier_version_a_damaged_file_and_a_wrong_clock_do_not_keep_it_from
 def test_one_that_fails_is_logged_once_and_has_given_way(tmp_path):
     it = Cluster(tmp_path, script="cat >/dev/null; echo niceness $(nice) >&2; exit 1")
     assert (it.at(0), it.at(1)) == ([], [])
-    assert [each.text for each in it.notes] == ["the nightly drill was not done: niceness 19"]
+    assert [each.text for each in it.notes] == ["the nightly drill could not be run: niceness 19"]

@@ -115,7 +115,9 @@ def test_who_holds_all_connections_he_can_get_is_told_so_and_root_notices_nothin
                 with Client.connect(node.directories) as client:
                     assert client.state().dc == "n1"
             said = asked_by_reader(node)
-            assert said.startswith(f"{exit_codes.TRY_AGAIN} {OF_ONE} connections of this user are open"), said
+            assert said.startswith(f"{exit_codes.TRY_AGAIN} this user has reached the limit of {OF_ONE} connections"), (
+                said
+            )
             (note,) = [note for note in node.notes if note.event == "tool.no_room"]
             assert note.level == "warning"
             assert f"uid{READER}" in note.text
@@ -162,7 +164,7 @@ def test_a_refused_tool_of_the_released_version_gets_the_answer_to_its_request(n
             with closing(asks(node, QueryCib(17))) as refused:
                 reply = answer(refused)
                 assert (reply.id, getattr(reply, "rc", None)) == (17, exit_codes.TRY_AGAIN)
-            with pytest.raises(ClientError, match="of this user are open") as caught:
+            with pytest.raises(ClientError, match="this user has reached the limit") as caught:
                 Client.connect(node.directories).query()
             assert caught.value.rc == exit_codes.TRY_AGAIN
 
@@ -211,7 +213,7 @@ def test_requests_of_connections_that_are_gone_count_until_they_are_answered(nod
                 answer(tool, 0.3)
         with closing(asks(node, WaitIdle(1, 1000))) as tool:
             reply = answer(tool)
-        assert "this user has 256 requests without an answer" in getattr(reply, "text", "")
+        assert "this user has 256 unanswered requests" in getattr(reply, "text", "")
 
     node.run(body)
     assert len(node.asked) == OPEN_OF_ONE_MAX

@@ -39,7 +39,7 @@ def test_what_is_wrong_with_the_question_and_a_node_that_is_away_are_told(cluste
     assert isinstance(nothing, Failed)
     assert nothing.rc == 105
     away = answer(cluster, "n1", "", QueryNode(3, "n9", VERSION))
-    assert away == Failed(3, 68, "n9 is no member of the cluster now")
+    assert away == Failed(3, 68, "n9 is not currently a cluster member")
 
 
 def test_a_question_whose_answer_was_lost_with_the_view_does_not_wait_for_ever() -> None:

@@ -80,7 +80,7 @@ def test_a_node_that_has_promised_nothing_is_never_taken_for_reset() -> None:
     cluster.crash_and_view(victim)
     cluster.run(60_000)
     assert cluster.where("a") == []
-    assert any("it has not said that a watchdog resets it" in text for text in cluster.told("fence.failed"))
+    assert any("it has not reported an active watchdog" in text for text in cluster.told("fence.failed"))
 
 
 def view(number: int, *names: str) -> View:

@@ -115,7 +115,7 @@ class TestLeaving:
         assert LEAVE_TIMER.at(10_000) in asked
         (waits,) = [one.message for one in asked if isinstance(one, ToHeartbeat)]
         assert isinstance(waits, StopWaits)
-        assert waits.text.startswith("web still runs here")
+        assert waits.text.startswith("web still running on this node")
 
     def test_it_goes_when_the_order_comes_and_nothing_runs(self) -> None:
         node = Node()

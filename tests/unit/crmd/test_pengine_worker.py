@@ -107,7 +107,7 @@ def test_a_question_about_a_document_of_which_a_patch_was_lost_fails_and_the_doc
         bench.change(Request("modify", section="resources", xml=DUMMY % b"lost"))
         answer = await bench.ask(2)
         assert isinstance(answer, ScheduleFailed)
-        assert "is wanted for" in answer.reason
+        assert "was requested" in answer.reason
         assert "lost_start_0" in operations(await bench.ask(3))
         await bench.close()
 

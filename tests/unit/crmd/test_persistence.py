@@ -100,7 +100,7 @@ def test_what_the_disk_refuses_at_the_end_is_told(tmp_path: Path) -> None:
         (tmp_path / "cib").write_text("a file where the directory was")
         await bench.thread.close()
         assert [note.event for note in bench.notes] == ["cib.disk.failed", "store.behind"]
-        assert "the next start takes them" in bench.notes[1].text
+        assert "the next start recovers the changes" in bench.notes[1].text
         assert bench.defects == []
 
     asyncio.run(scenario())

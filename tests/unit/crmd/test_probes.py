@@ -55,7 +55,7 @@ def test_what_was_started_by_hand_while_the_software_was_stopped_is_found(names,
 
     assert len(cluster.where("a")) == 1
     assert cluster.fence_log == []
-    assert any("a counts as active on" in text for text in cluster.told("transition.plan"))
+    assert any("a is considered active on" in text for text in cluster.told("transition.plan"))
 
 
 def test_in_maintenance_it_is_found_too_and_left_alone_until_that_ends():
@@ -86,7 +86,7 @@ def test_a_controller_that_alone_is_replaced_needs_no_look():
 
 @pytest.mark.parametrize(
     ("result", "ended", "why"),
-    [((0, 60_000), "ended as timeout", "had no answer in time"), ((1, 10), "returned 1 (error)", "failed")],
+    [((0, 60_000), "ended with status 'timeout'", "timed out"), ((1, 10), "returned 1 (error)", "failed")],
 )
 def test_a_probe_without_an_answer_is_told_with_what_follows_before_anything_is_stopped(result, ended, why):
     cluster = three(stonith=True)
@@ -104,9 +104,9 @@ def test_a_probe_without_an_answer_is_told_with_what_follows_before_anything_is_
     told = {note.event: note for _, _, note in cluster.notes[before:]}
     assert told["result.failed"].level == "warning"
     assert told["result.failed"].text.startswith(f"a_monitor_0 on {other} {ended}")
-    assert f"nobody knows whether a runs on {other}, so it counts as active there" in told["result.failed"].text
-    assert f"{other} (its probe there {why})" in told["transition.plan"].text
-    assert "it is stopped on all of them, and then started once" in told["transition.plan"].text
+    assert f"the state of a on {other} is unknown, so it is treated as active there" in told["result.failed"].text
+    assert f"{other} (probe {why})" in told["transition.plan"].text
+    assert "it will be stopped on all of them and then started on one node" in told["transition.plan"].text
     cluster.results.clear()
     cluster.settle()
     everything_runs_once(cluster)

@@ -48,7 +48,7 @@ def test_the_answer_is_that_of_the_event_loop() -> None:
 
 def test_what_takes_too_long_is_given_up_and_says_what_was_exceeded() -> None:
     with pytest.raises(
-        QueryLimitExceeded, match=r"took more than 0\.2 s of processor time, and was given up"
+        QueryLimitExceeded, match=r"took more than 0\.2 s of processor time and was cancelled"
     ) as caught:
         answered(Request("query", xpath=FOR_EVER), processor_s_max=0.2)
     assert caught.value.rc == 124
@@ -71,7 +71,7 @@ def test_a_process_that_dies_is_an_error() -> None:
             Request("query"), "", DOCUMENT
         )
 
-    with pytest.raises(CibError, match="ended with exit code 3"):
+    with pytest.raises(CibError, match="exited with status 3"):
         asyncio.run(ask())
 
 

@@ -148,7 +148,7 @@ def test_a_wrong_login_is_refused_without_a_word_about_what_was_wrong(door: Door
     door.say(**said)
 
     def body() -> None:
-        with pytest.raises(ClientError, match="the user, the password or the certificate is wrong") as caught:
+        with pytest.raises(ClientError, match="invalid user name, password or certificate") as caught:
             Client.connect()
         assert caught.value.rc == 4
 
@@ -202,7 +202,7 @@ def test_a_user_cannot_pose_as_a_node(door: Door) -> None:
     door.write(SERVER, door.certificate("bob"))
 
     def body() -> None:
-        with pytest.raises(NotConnected, match="is not the cluster of"):
+        with pytest.raises(NotConnected, match="cannot verify the certificate of"):
             Client.connect()
 
     door.run(body)
@@ -213,7 +213,7 @@ def test_a_cluster_with_another_ca_is_not_talked_to(door: Door, tmp_path: Path) 
     door.say(CIB_ca_file=str(tmp_path / "other.pem"))
 
     def body() -> None:
-        with pytest.raises(NotConnected, match="is not the cluster of"):
+        with pytest.raises(NotConnected, match="cannot verify the certificate of"):
             Client.connect()
 
     door.run(body)
@@ -225,7 +225,7 @@ def test_under_a_ca_that_signs_many_machines_the_name_must_be_right(door: Door) 
     door.write(SERVER, issue(ca, key, "another machine", server=True))
 
     def body() -> None:
-        with pytest.raises(NotConnected, match="is not the cluster of"):
+        with pytest.raises(NotConnected, match="cannot verify the certificate of"):
             Client.connect()
 
     door.run(body)
@@ -233,7 +233,7 @@ def test_under_a_ca_that_signs_many_machines_the_name_must_be_right(door: Door) 
 
 def test_whoever_is_no_node_must_say_which_one_is_meant(door: Door) -> None:
     def body() -> None:
-        with Client.connect() as client, pytest.raises(ClientError, match="no node of the cluster") as caught:
+        with Client.connect() as client, pytest.raises(ClientError, match="not a cluster node") as caught:
             client.update_attribute("standby", "on")
         assert caught.value.rc == 64
 
@@ -274,7 +274,7 @@ def test_an_address_with_too_many_wrong_logins_has_to_wait(door: Door) -> None:
 
 def test_clear_text_is_refused_with_a_sentence(door: Door) -> None:
     door.say(CIB_encrypted="false")
-    with pytest.raises(ClientError, match="does not talk in clear text"):
+    with pytest.raises(ClientError, match="unencrypted connections are not supported"):
         Client.connect()
 
 

@@ -105,8 +105,8 @@ def test_no_user_of_another_machine_takes_what_others_need() -> None:
     for number in range((CONNECTIONS_MAX - UNAUTHENTICATED_MAX) // OF_ONE_USER_MAX):
         user = f"user{number}"
         assert [limits.logged_in("a", user) for _ in range(OF_ONE_USER_MAX)] == [""] * OF_ONE_USER_MAX
-        assert "of this user" in limits.logged_in("a", user)
-    assert "kept for hacluster" in limits.logged_in("a", "another")
+        assert "this user has reached the limit" in limits.logged_in("a", user)
+    assert "reserved for hacluster" in limits.logged_in("a", "another")
     assert not limits.connects("b"), "strangers can still log in,"
     assert not limits.logged_in("b", "hacluster"), "and whoever mends it is let in"
     limits.logged_out("user1")

@@ -119,7 +119,10 @@ def test_a_node_that_is_back_before_its_late_reset_is_fenced_once(nodes: int) ->
     cluster.run(4000)
 
     assert join_of(cluster, victim) == "pending"
-    assert f"{victim} is given nothing to run until its reset is over." in cluster.state(cluster.acting_dc()).advice
+    assert (
+        f"No resources will be started on {victim} until its pending fencing has finished."
+        in cluster.state(cluster.acting_dc()).advice
+    )
     assert cluster.where("a" if nodes == 2 else "b") == [], "it may run there by hand, and nobody has looked"
     assert cluster.fence_log == []
 
@@ -127,7 +130,7 @@ def test_a_node_that_is_back_before_its_late_reset_is_fenced_once(nodes: int) ->
     cluster.settle()
     assert [target for _, target in cluster.fence_log] == [victim]
     assert join_of(cluster, victim) == "member"
-    assert not [text for text in cluster.state(cluster.acting_dc()).advice if "given nothing" in text]
+    assert not [text for text in cluster.state(cluster.acting_dc()).advice if "pending fencing" in text]
     everything_runs_once(cluster)
 
 

@@ -47,7 +47,7 @@ def test_what_can_start_nowhere_needs_somebody():
     cluster.ask("n1", UpdateAttribute(1, cluster.where("a")[0], "standby", "on", "forever"))
     cluster.run(5000)
     service = told(cluster)
-    assert (service.state, service.text) == ("down", "is down, and needs somebody")
+    assert (service.state, service.text) == ("down", "is down and needs attention")
     assert service.cause.startswith("start of a failed on n")
 
 
@@ -78,8 +78,8 @@ def test_what_nobody_has_looked_for_is_not_called_down():
     cluster = three(stonith=True)
     (node,) = cluster.where("a")
     service = without_history(cluster, node)
-    assert service.text.startswith(f"is being looked for on {node}, and then started on ")
+    assert service.text.startswith(f"is being probed on {node} and will then be started on ")
     assert not service.is_found_down
     held = without_history(cluster, node, join="pending")
     assert (held.state, held.is_found_down) == ("waits", False)
-    assert held.text == f"counts as down, and waits until it can be looked for on {node}"
+    assert held.text == f"is considered down until it can be probed on {node}"

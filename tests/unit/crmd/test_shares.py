@@ -35,9 +35,9 @@ def test_a_user_has_a_share_and_what_is_kept_for_root_is_no_users() -> None:
     shares = UserQuotas()
     for number in range(OF_LIMITED // OF_ONE):
         fill(shares, f"user{number}", OF_ONE)
-        with pytest.raises(QuotaExceeded, match=f"{OF_ONE} connections of this user"):
+        with pytest.raises(QuotaExceeded, match=f"this user has reached the limit of {OF_ONE} connections"):
             shares.enter(seat(f"user{number}"), 0)
-    with pytest.raises(QuotaExceeded, match="kept for root"):
+    with pytest.raises(QuotaExceeded, match="reserved for root"):
         shares.enter(seat("another"), 0)
     held = [seat("root", trusted=True) for _ in range(CONNECTIONS_MAX - OF_LIMITED)]
     assert [shares.enter(one, 0) for one in held] == [None] * len(held)
@@ -102,7 +102,7 @@ def test_watches_and_unread_answers_are_counted_by_user() -> None:
     assert not shares.crowded(seat("bob"))
     for number in range(WATCHES_OF_ONE_MAX):
         shares.watch((one, two)[number % 2])
-    with pytest.raises(QuotaExceeded, match="watches the cluster 64 times"):
+    with pytest.raises(QuotaExceeded, match="has 64 status subscriptions"):
         shares.watch(two)
 
 

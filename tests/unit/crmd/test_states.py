@@ -50,5 +50,5 @@ def test_whoever_may_be_dc_resigns_when_the_view_is_lost() -> None:
 
 def test_an_impossible_pair_ends_the_process_with_its_reason() -> None:
     assert isinstance(TABLE[State.NOT_DC][FsaInput.GRAPH], Impossible)
-    with pytest.raises(AssertionError, match="only a DC does this"):
+    with pytest.raises(AssertionError, match="valid only on the DC"):
         step(State.NOT_DC, FsaInput.GRAPH)

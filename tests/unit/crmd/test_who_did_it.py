@@ -39,7 +39,9 @@ def test_the_dc_says_for_whom_it_cleans_up() -> None:
     (other, _) = (name for name in cluster.names if name != cluster.acting_dc())
     asked(cluster, other, CleanupResource(1, "a"), f"crm.7 (anna on {other})")
     cluster.run(500)
-    assert cluster.told("cleanup") == [f"{cluster.acting_dc()}: a on all nodes: cleaned up for crm.7 (anna on {other})"]
+    assert cluster.told("cleanup") == [
+        f"{cluster.acting_dc()}: cleaning up a on all nodes, requested by crm.7 (anna on {other})"
+    ]
 
 
 def test_a_request_of_a_released_member_names_the_node() -> None:

@@ -73,13 +73,13 @@ def test_a_change_of_all_files_is_told_until_each_node_has_it() -> None:
 def test_a_member_of_an_earlier_version_is_not_called_alike() -> None:
     old = member("n3", file="")
     old = msgspec.structs.replace(old, taken=msgspec.structs.replace(old.taken, settings=()))
-    assert any("n3 told none" in each.well for each in compare([member("n1"), member("n2"), old], (), 0))
+    assert any("not reported by n3" in each.well for each in compare([member("n1"), member("n2"), old], (), 0))
 
 
 def test_an_address_that_no_node_has_is_told_only_when_all_are_there() -> None:
     stale = member("n1", named=("10.0.0.4",))
     (found,) = told(stale, member("n2"), member("n3"))
-    assert found.startswith("ha.cf on n1 has a ucast line for 10.0.0.4, which is no node's address")
+    assert found.startswith("ha.cf on n1 has a ucast line for 10.0.0.4, which does not belong to any node")
     now = {each.node: each.taken.now for each in (member("n1"), member("n2"))}
     assert unused_addresses(now) == {}
     assert unused_addresses(now, gone="n3") == {"n1": ["10.0.0.3"], "n2": ["10.0.0.3"]}

@@ -49,7 +49,7 @@ def test_a_vote_is_on_the_disk_and_outlives_the_arbiter(tmp_path: Path) -> None:
         "the first question is for an arbiter that the node does not know"
     )
     assert read_arbiter_state(path).votes["a b"].holder == "a"
-    assert "a has the vote of a b" in log.getvalue()
+    assert "Granted the vote to a (cluster nodes: a b)" in log.getvalue()
 
     again = ArbiterServer("third", path, KEYS, log)
     assert read_arbiter_state(path).generation == first.sender.generation + 1
@@ -64,13 +64,13 @@ def test_who_speaks_for_another_or_has_no_key_is_not_answered(tmp_path: Path) ->
     served = ArbiterServer("third", tmp_path / "arbiter.state", KEYS, log)
     assert node.ask(served, sender=Member("b", 1)) is None
     assert served.answer(b"anything", "test") is None
-    assert "a speaks for b" in log.getvalue()
+    assert "signed by a claims to be from b" in log.getvalue()
 
 
 def test_a_state_that_is_none_is_told_and_kept(tmp_path: Path) -> None:
     path = tmp_path / "arbiter.state"
     path.write_text("{}")
-    with pytest.raises(ValueError, match="expected what an arbiter wrote"):
+    with pytest.raises(ValueError, match="the state file is corrupt"):
         ArbiterServer("third", path, KEYS, io.StringIO())
     assert path.read_text() == "{}"
 

@@ -34,7 +34,7 @@ def test_other_keys_stay_valid_so_that_a_key_can_be_changed_node_by_node() -> No
 @pytest.mark.parametrize(
     ("line", "warning"),
     [
-        ("1 crc", "authkeys:2: warning: key 1: crc PROTECTS AGAINST NOTHING"),
+        ("1 crc", "authkeys:2: warning: key 1: crc provides NO AUTHENTICATION"),
         ("1 md5 secret", "authkeys:2: warning: key 1: md5 is BROKEN"),
         ("1 aes256-gcm short", "authkeys:2: warning: key 1: the key is short (5 characters)"),
     ],
@@ -47,23 +47,23 @@ def test_weak_methods_are_accepted_with_a_loud_warning(line: str, warning: str) 
 
 MALFORMED = [
     ("1 sha1 x", "authkeys: error: no auth line; expected `auth N`, naming the key to use"),
-    ("auth 1", "authkeys:1: error: auth: there is no key of this number: '1'; expected a line `1 METHOD KEY`"),
-    ("auth", "authkeys:1: error: auth: wrong value; expected auth N, with the number of a key from 1 to 15"),
-    ("auth x\n1 sha1 x", "authkeys:1: error: auth: wrong value: 'x'; expected auth N"),
-    ("auth 0\n1 sha1 x", "authkeys:1: error: auth: wrong value: '0'; expected auth N"),
-    ("auth 1 2\n1 sha1 x", "authkeys:1: error: auth: wrong value: '1 2'; expected auth N"),
-    ("auth 1\nauth 1\n1 sha1 x", "authkeys:2: error: auth is given before, in line 1; expected one auth line"),
-    ("auth 16\n16 sha1 x", "authkeys:2: error: wrong key number: '16'; expected a number from 1 to 15"),
+    ("auth 1", "authkeys:1: error: auth: undefined key number: '1'; expected a line `1 METHOD KEY`"),
+    ("auth", "authkeys:1: error: auth: invalid value; expected auth N, with the number of a key from 1 to 15"),
+    ("auth x\n1 sha1 x", "authkeys:1: error: auth: invalid value: 'x'; expected auth N"),
+    ("auth 0\n1 sha1 x", "authkeys:1: error: auth: invalid value: '0'; expected auth N"),
+    ("auth 1 2\n1 sha1 x", "authkeys:1: error: auth: invalid value: '1 2'; expected auth N"),
+    ("auth 1\nauth 1\n1 sha1 x", "authkeys:2: error: duplicate auth line (first on line 1); expected one auth line"),
+    ("auth 16\n16 sha1 x", "authkeys:2: error: invalid key number: '16'; expected a number from 1 to 15"),
     ("auth 1\n1 sha1", "authkeys:2: error: key 1: no key; expected 1 sha1 KEY"),
     ("auth 1\n1 sha3 x", "authkeys:2: error: key 1: unknown method: 'sha3'; expected one of crc, md5, sha1, sha256"),
     ("auth 1\n1 geheim", "authkeys:2: error: key 1: unknown method; expected one of crc, md5, sha1, sha256, aes256-gcm"),
     ("auth 1\n1 sha1 a\0b", "authkeys:2: error: the line contains a NUL byte; expected text"),
-    ("auth=1\n1 sha1 x", "authkeys:1: error: the line is not understood; expected `auth N` or `N METHOD KEY`"),
-    ("auth 1\n1: sha1 x", "authkeys:2: error: the line is not understood; expected `auth N` or `N METHOD KEY`"),
+    ("auth=1\n1 sha1 x", "authkeys:1: error: syntax error; expected `auth N` or `N METHOD KEY`"),
+    ("auth 1\n1: sha1 x", "authkeys:2: error: syntax error; expected `auth N` or `N METHOD KEY`"),
     ("auth 1\n1 sha512 x", "authkeys:2: error: key 1: unknown method: 'sha512'; expected one of crc, md5, sha1, sha256"),
     ("auth 1\n1", "authkeys:2: error: key 1: unknown method; expected one of crc, md5, sha1, sha256, aes256-gcm"),
-    ("auth 1\n1 sha1 x\n1 md5 y", "authkeys:3: error: key 1 is given before, in line 2; expected each number once"),
-    ("auth 1\n1 sha1 x\nsha1 geheim", "authkeys:3: error: the line is not understood; expected `auth N` or `N METHOD KEY`"),
+    ("auth 1\n1 sha1 x\n1 md5 y", "authkeys:3: error: key 1 is already defined on line 2; expected unique key numbers"),
+    ("auth 1\n1 sha1 x\nsha1 geheim", "authkeys:3: error: syntax error; expected `auth N` or `N METHOD KEY`"),
     ("#" * 70_000, "authkeys: error: the file is too long; expected at most 65536 bytes"),
 ]  # fmt: skip
 
@@ -78,7 +78,10 @@ def test_the_key_is_the_first_word_as_for_the_classic_program() -> None:
     found = parse_authkeys(b"auth 1\n1 sha1 our common secret\n", PATH).keys
     assert found is not None
     assert found.active == Key(1, "sha1", b"our")
-    assert any("the key is its first word" in message for message in messages("auth 1\n1 sha1 our common secret\n"))
+    assert any(
+        "only the first word is used as the secret" in message
+        for message in messages("auth 1\n1 sha1 our common secret\n")
+    )
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-8-sig"])

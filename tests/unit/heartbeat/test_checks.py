@@ -25,10 +25,10 @@ def checked(place: Path, stonith: str, mode: int) -> str:
 def test_a_password_that_every_user_can_read_is_warned_of_and_not_shown(tmp_path: Path) -> None:
     line = "stonith_host * external/ipmi n2 192.0.2.102 admin geheim lan"
     said = checked(tmp_path, line, 0o644)
-    assert f"{tmp_path}/ha.cf:4: warning: stonith_host: every user can read the parameters of external/ipmi" in said
+    assert f"{tmp_path}/ha.cf:4: warning: stonith_host: all users can read the parameters of external/ipmi" in said
     assert f"chmod 600 {tmp_path}/ha.cf" in said
     assert "geheim" not in said
-    assert "every user" not in checked(tmp_path, line, 0o640)
+    assert "all users" not in checked(tmp_path, line, 0o640)
 
 
 def test_the_faults_of_all_three_files_are_told_at_once(tmp_path: Path) -> None:
@@ -40,16 +40,16 @@ def test_the_faults_of_all_three_files_are_told_at_once(tmp_path: Path) -> None:
     assert found.config is None
     for told in (
         "ha.cf:2: error: bcast nodev9: there is no network interface nodev9",
-        "ha.cf:3:10: error: deadtime: wrong value: 'soon'",
-        "authkeys:1: error: auth: there is no key of this number",
-        "haresources:2: error: ha.cf knows no such node: 'n3'; expected one of n1, N2, or a \\ at the end of line 1",
+        "ha.cf:3:10: error: deadtime: invalid value: 'soon'",
+        "authkeys:1: error: auth: undefined key number",
+        "haresources:2: error: the node is not listed in ha.cf: 'n3'; expected one of n1, N2, or a \\ at the end of line 1",
     ):
         assert any(told in line for line in found.lines), found.lines
 
 
 @pytest.mark.parametrize("line", ["", "stonith_host * ssh n1 n2", "stonith_host * external/ssh n1 n2"])
 def test_a_file_without_passwords_may_be_read_by_all(tmp_path: Path, line: str) -> None:
-    assert "every user" not in checked(tmp_path, line, 0o644)
+    assert "all users" not in checked(tmp_path, line, 0o644)
 
 
 def test_the_file_that_a_stonith_line_names_is_looked_at(tmp_path: Path) -> None:
@@ -58,4 +58,4 @@ def test_the_file_that_a_stonith_line_names_is_looked_at(tmp_path: Path) -> None
     parameters.chmod(0o644)
     assert f"chmod 600 {parameters}" in checked(tmp_path, f"stonith external/ipmi {parameters}", 0o600)
     parameters.chmod(0o600)
-    assert "every user" not in checked(tmp_path, f"stonith external/ipmi {parameters}", 0o644)
+    assert "all users" not in checked(tmp_path, f"stonith external/ipmi {parameters}", 0o644)

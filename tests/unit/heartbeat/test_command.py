@@ -93,7 +93,7 @@ def test_who_interrupts_a_stop_is_told_that_it_goes_on(here: Installation) -> No
             _, said = stopping.communicate(timeout=60)
             connection.close()
     assert stopping.returncode == 130
-    assert said.startswith("heartbeat: interrupted; what the node was asked to do goes on")
+    assert said.startswith("heartbeat: interrupted; the requested action continues")
     assert "Traceback" not in said
 
 
@@ -103,7 +103,7 @@ def test_an_output_that_cannot_be_written_is_told(here: Installation) -> None:
             here.command("status"), stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False, cwd=ROOT
         )
     assert (done.returncode, done.stderr) == (
-        3, "heartbeat: standard output can't be written: No space left on device\n"
+        3, "heartbeat: cannot write to standard output: No space left on device\n"
     )  # fmt: skip
 
 
@@ -129,13 +129,13 @@ def test_all_problems_of_all_three_files_are_told_and_nothing_is_started(here: I
     assert done.stdout == ""
     config = here.base / "config"
     assert done.stderr.splitlines() == [
-        f"{config}/ha.cf:1:15: error: auto_failback: wrong value: 'perhaps'; expected on, off or legacy",
-        f"{config}/ha.cf:7:10: error: deadtime: wrong value: 'never'; "
+        f"{config}/ha.cf:1:15: error: auto_failback: invalid value: 'perhaps'; expected on, off or legacy",
+        f"{config}/ha.cf:7:10: error: deadtime: invalid value: 'never'; "
         "expected seconds such as 2 or 0.5, or with a unit: 1500ms, 2s, 1m",
         f"{config}/ha.cf:8: warning: serial is not supported and ignored: "
         "links are bcast, mcast and ucast; serial lines do not exist here",
-        f"{config}/authkeys:1: error: auth: there is no key of this number: '2'; expected a line `2 METHOD KEY`",
-        f"{config}/haresources:1: error: wrong length of the network part: '99'; "
+        f"{config}/authkeys:1: error: auth: undefined key number: '2'; expected a line `2 METHOD KEY`",
+        f"{config}/haresources:1: error: invalid prefix length: '99'; "
         "expected a number from 1 to 32, as in 172.16.20.100/16",
         "heartbeat: nothing was started",
     ]
@@ -188,7 +188,7 @@ def test_starting_twice_and_the_status_of_a_running_node(here: Installation) -> 
         assert started.stdout.startswith("heartbeat is started on one (pid ")
         again = here.run("start")
         assert again.returncode == 0
-        assert again.stdout.startswith("heartbeat is running already on one (pid ")
+        assert again.stdout.startswith("heartbeat is already running on one (pid ")
         status = here.run("status")
         assert status.returncode == 0
         assert "link ucast lo: hears nobody\n" in status.stdout

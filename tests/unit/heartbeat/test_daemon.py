@@ -358,7 +358,7 @@ def test_a_second_daemon_of_the_same_node_is_refused(cluster: tuple[Node, Node])
     environment = {**os.environ, "PYTHONPATH": str(ROOT), **first.directories.environment()}
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 1
-    assert "heartbeat runs already" in done.stderr
+    assert "another heartbeat daemon is already using" in done.stderr
     # On a machine with more to do than it can, the starting process may have cost the two their view for a moment.
     wait_for("a view of both", lambda: first.in_view_with("node1", "node2"))
 
@@ -374,7 +374,7 @@ def test_a_mistake_in_the_program_ends_the_process(nodes: tuple[Node, Node]) -> 
     environment = {**os.environ, "PYTHONPATH": str(ROOT), **first.directories.environment()}
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 70
-    assert "heartbeat ends because of a mistake in it" in first.log()
+    assert "heartbeat is exiting because of an internal error" in first.log()
     assert "AssertionError: on purpose" in first.log()
 
 

@@ -70,7 +70,7 @@ def test_a_node_starts_with_the_engine_that_it_last_ran_on(node):
     assert refusal(node, "engine corosync\n") == ""
     assert "this node last ran on corosync" in refusal(node, OWN)
     (node.state / "engine").write_text("cman\n")
-    assert "'cman' is no engine" in refusal(node, OWN)
+    assert "unknown cluster stack 'cman'" in refusal(node, OWN)
 
 
 def taken(node, running, file, change=None):
@@ -83,14 +83,14 @@ def test_a_running_node_takes_nothing_of_a_file_for_another_engine(node):
     """It would lose its links and nodes."""
     answer = taken(node, OWN, OWN + "engine corosync\n")
     assert not answer.ok
-    assert "this node runs on heartbeat until it is stopped" in answer.problems[0]
+    assert "while this node runs on heartbeat" in answer.problems[0]
 
 
 @pytest.mark.parametrize("change", [MoveAddress("192.0.2.1", "192.0.2.2"), SetTimes(100, 1000), MeasureTimes(on=True)])
 def test_what_is_corosyncs_is_not_changed_in_ha_cf(node, change):
     answer = taken(node, "engine corosync\n", "engine corosync\n", change)
     assert not answer.ok
-    assert "are those of corosync.conf" in answer.problems[0]
+    assert "are set in corosync.conf" in answer.problems[0]
 
 
 def test_a_stream_of_the_other_engine_is_refused_by_name():

@@ -67,11 +67,11 @@ def test_keys_come_and_go_among_remarks() -> None:
     added = with_key(data, keys(data), 2, secret)
     assert added == b"# ours\nauth 1 # the first\n1 sha1 secret\n2 aes256-gcm " + secret + b"\n# end"
     assert with_key(added, keys(added), 2, secret) == added
-    with pytest.raises(CannotChange, match="key 2 is another one here"):
+    with pytest.raises(CannotChange, match="a different key with number 2 already exists"):
         with_key(added, keys(added), 2, new_secret())
-    with pytest.raises(CannotChange, match="key 1 is sealed with here, not 2"):
+    with pytest.raises(CannotChange, match="the active key on this node is 1, not 2"):
         without_others(added, keys(added), 2)
-    with pytest.raises(CannotChange, match="there is no key 3 here"):
+    with pytest.raises(CannotChange, match="key 3 does not exist on this node"):
         with_active_key(added, keys(added), 3)
     sealing = with_active_key(added, keys(added), 2)
     assert sealing == added.replace(b"auth 1", b"auth 2")

@@ -69,7 +69,7 @@ def test_each_remark_behind_a_row_of_dashes_is_told_with_its_line() -> None:
     found = messages(TUTORIAL, "node1.nyist.com")
     assert found[0].startswith("/etc/ha.d/ha.cf:2: warning: unknown directive, the line is ignored: 'File'")
     assert found[2] == (
-        "/etc/ha.d/ha.cf:6: warning: keepalive: ignored what follows the value: '-------------------心跳检测时间间隔'"
+        "/etc/ha.d/ha.cf:6: warning: keepalive: ignoring the text after the value: '-------------------心跳检测时间间隔'"
     )
     assert len(found) == 8
 
@@ -101,7 +101,7 @@ def test_udpport_counts_for_the_links_that_follow_it() -> None:
     assert found.config is not None
     assert found.config.links == (Bcast("eth0", 694), Ucast("eth1", "10.0.0.2", 5000))
     assert [render(problem) for problem in found.problems] == [
-        "/etc/ha.d/ha.cf:4: warning: udpport comes after the link in line 3, which keeps the port known until there"
+        "/etc/ha.d/ha.cf:4: warning: udpport does not apply to the earlier link on line 3; move udpport above that line"
     ]
 
 
@@ -144,7 +144,7 @@ def test_a_warntime_out_of_range_is_told_and_keeps_no_node_off(given: str, shown
 
 def test_a_udpport_behind_a_link_is_told_only_where_it_makes_a_difference() -> None:
     assert messages(f"{MINIMUM}udpport 694\n") == []
-    assert "udpport comes after the link in line 2" in messages(f"{MINIMUM}udpport 695\n")[0]
+    assert "udpport does not apply to the earlier link on line 2" in messages(f"{MINIMUM}udpport 695\n")[0]
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-8-sig"])
@@ -225,65 +225,65 @@ def test_asking_for_the_controller_is_fulfilled_anyway(line: str) -> None:
 
 # Each row: a line that is wrong, as line 4 of an otherwise right file; what the message must contain.
 MALFORMED = [
-    ("arbiter node2", "ha.cf:4: error: arbiter: is a node of this cluster: 'node2'; expected a third machine"),
-    ("wait_for_all perhaps", "ha.cf:4:14: error: wait_for_all: wrong value: 'perhaps'; expected"),
-    ("keepalive 15x", "ha.cf:4:11: error: keepalive: wrong value: '15x'; expected seconds such as 2 or 0.5"),
-    ("keepalive -1", "ha.cf:4:11: error: keepalive: wrong value: '-1'; expected seconds"),
+    ("arbiter node2", "ha.cf:4: error: arbiter: must not be a cluster node: 'node2'; expected a third machine"),
+    ("wait_for_all perhaps", "ha.cf:4:14: error: wait_for_all: invalid value: 'perhaps'; expected"),
+    ("keepalive 15x", "ha.cf:4:11: error: keepalive: invalid value: '15x'; expected seconds such as 2 or 0.5"),
+    ("keepalive -1", "ha.cf:4:11: error: keepalive: invalid value: '-1'; expected seconds"),
     ("keepalive 2 3", "ha.cf:4: error: keepalive: wrong number of values: '2 3'; expected keepalive DURATION"),
     ("keepalive 1 s", "ha.cf:4: error: keepalive: wrong number of values: '1 s'; expected keepalive DURATION"),
-    ("keepalive 5.", "ha.cf:4:11: error: keepalive: wrong value: '5.'; expected seconds such as 2 or 0.5"),
-    ("keepalive 1e0", "ha.cf:4:11: error: keepalive: wrong value: '1e0'; expected seconds such as 2 or 0.5"),
+    ("keepalive 5.", "ha.cf:4:11: error: keepalive: invalid value: '5.'; expected seconds such as 2 or 0.5"),
+    ("keepalive 1e0", "ha.cf:4:11: error: keepalive: invalid value: '1e0'; expected seconds such as 2 or 0.5"),
     ("keepalive", "ha.cf:4: error: keepalive: wrong number of values; expected keepalive DURATION"),
-    ("keepalive 0", "ha.cf:4:11: error: keepalive: wrong value: '0'; expected a duration from 10ms to 24h"),
-    ("keepalive 1,5", "ha.cf:4:11: error: keepalive: wrong value: '1,5'; expected seconds such as 2 or 0.5"),
-    ("deadtime soon", "ha.cf:4:10: error: deadtime: wrong value: 'soon'; expected seconds"),
-    ("deadtime 2d", "ha.cf:4:10: error: deadtime: wrong value: '2d'; expected seconds such as 2 or 0.5, or with a unit"),
-    ("deadtime 25h", "ha.cf:4:10: error: deadtime: wrong value: '25h'; expected a duration from 20ms to 24h"),
+    ("keepalive 0", "ha.cf:4:11: error: keepalive: invalid value: '0'; expected a duration from 10ms to 24h"),
+    ("keepalive 1,5", "ha.cf:4:11: error: keepalive: invalid value: '1,5'; expected seconds such as 2 or 0.5"),
+    ("deadtime soon", "ha.cf:4:10: error: deadtime: invalid value: 'soon'; expected seconds"),
+    ("deadtime 2d", "ha.cf:4:10: error: deadtime: invalid value: '2d'; expected seconds such as 2 or 0.5, or with a unit"),
+    ("deadtime 25h", "ha.cf:4:10: error: deadtime: invalid value: '25h'; expected a duration from 20ms to 24h"),
     ("deadtime 1", "ha.cf:4: error: deadtime: too short: '1000ms'; expected more than keepalive, which is 1000ms"),
     ("initdead 10", "ha.cf:4: error: initdead: too short: '10000ms'; expected at least deadtime, which is 30000ms"),
-    ("initdead ten", "ha.cf:4:10: error: initdead: wrong value: 'ten'; expected seconds"),
-    ("udpport 0", "ha.cf:4:9: error: udpport: wrong value: '0'; expected a whole number from 1 to 65535"),
-    ("udpport 65536", "ha.cf:4:9: error: udpport: wrong value: '65536'; expected a whole number from 1 to 65535"),
-    ("udpport ha-cluster", "ha.cf:4:9: error: udpport: wrong value: 'ha-cluster'; expected a whole number"),
+    ("initdead ten", "ha.cf:4:10: error: initdead: invalid value: 'ten'; expected seconds"),
+    ("udpport 0", "ha.cf:4:9: error: udpport: invalid value: '0'; expected a whole number from 1 to 65535"),
+    ("udpport 65536", "ha.cf:4:9: error: udpport: invalid value: '65536'; expected a whole number from 1 to 65535"),
+    ("udpport ha-cluster", "ha.cf:4:9: error: udpport: invalid value: 'ha-cluster'; expected a whole number"),
     ("bcast", "ha.cf:4: error: bcast: wrong number of values; expected bcast DEVICE..."),
-    ("bcast an-interface-name-too-long", "ha.cf:4:7: error: bcast: wrong value: 'an-interface-name-too-long'; expected the name"),
-    ("bcast eth0/1", "ha.cf:4:7: error: bcast: wrong value: 'eth0/1'; expected the name of a network interface"),
+    ("bcast an-interface-name-too-long", "ha.cf:4:7: error: bcast: invalid value: 'an-interface-name-too-long'; expected the name"),
+    ("bcast eth0/1", "ha.cf:4:7: error: bcast: invalid value: 'eth0/1'; expected the name of a network interface"),
     ("mcast eth0 225.0.0.1 694 1", "ha.cf:4: error: mcast: wrong number of values: 'eth0 225.0.0.1 694 1'; expected mcast DEVICE GROUP PORT TTL LOOP"),
-    ("mcast eth0 10.0.0.1 694 1 0", "ha.cf:4:12: error: mcast: wrong value: '10.0.0.1'; expected a multicast address from 224.0.0.0"),
-    ("mcast eth0 225.0.0 694 1 0", "ha.cf:4:12: error: mcast: wrong value: '225.0.0'; expected a multicast address"),
-    ("mcast eth0 225.0.0.1 x 1 0", "error: mcast: wrong value: 'x'; expected a whole number from 1 to 65535"),
-    ("mcast eth0 225.0.0.1 694 0 0", "error: mcast: wrong value: '0'; expected a whole number from 1 to 255"),
-    ("mcast eth0 225.0.0.1 694 1 2", "error: mcast: wrong value: '2'; expected 0 or 1"),
+    ("mcast eth0 10.0.0.1 694 1 0", "ha.cf:4:12: error: mcast: invalid value: '10.0.0.1'; expected a multicast address from 224.0.0.0"),
+    ("mcast eth0 225.0.0 694 1 0", "ha.cf:4:12: error: mcast: invalid value: '225.0.0'; expected a multicast address"),
+    ("mcast eth0 225.0.0.1 x 1 0", "error: mcast: invalid value: 'x'; expected a whole number from 1 to 65535"),
+    ("mcast eth0 225.0.0.1 694 0 0", "error: mcast: invalid value: '0'; expected a whole number from 1 to 255"),
+    ("mcast eth0 225.0.0.1 694 1 2", "error: mcast: invalid value: '2'; expected 0 or 1"),
     ("ucast eth0", "ha.cf:4: error: ucast: wrong number of values: 'eth0'; expected ucast DEVICE ADDRESS"),
-    ("ucast eth0 10.0.0.256", "ha.cf:4:12: error: ucast: wrong value: '10.0.0.256'; expected an IPv4 address"),
-    ("ucast eth0 239.0.0.1", "ha.cf:4:12: error: ucast: wrong value: '239.0.0.1'; expected the IPv4 address of one host"),
-    ("ucast eth0 255.255.255.255", "ha.cf:4:12: error: ucast: wrong value: '255.255.255.255'; expected the IPv4 address of one"),
-    ("ucast eth0 0.0.0.0", "ha.cf:4:12: error: ucast: wrong value: '0.0.0.0'; expected the IPv4 address of one host"),
-    ("ucast eth0 10.0.0.0/24", "ha.cf:4:12: error: ucast: wrong value: '10.0.0.0/24'; expected an IPv4 address"),
-    ("auto_failback maybe", "ha.cf:4:15: error: auto_failback: wrong value: 'maybe'; expected on, off or legacy"),
+    ("ucast eth0 10.0.0.256", "ha.cf:4:12: error: ucast: invalid value: '10.0.0.256'; expected an IPv4 address"),
+    ("ucast eth0 239.0.0.1", "ha.cf:4:12: error: ucast: invalid value: '239.0.0.1'; expected an IPv4 unicast address"),
+    ("ucast eth0 255.255.255.255", "ha.cf:4:12: error: ucast: invalid value: '255.255.255.255'; expected an IPv4 unicast address"),
+    ("ucast eth0 0.0.0.0", "ha.cf:4:12: error: ucast: invalid value: '0.0.0.0'; expected an IPv4 unicast address"),
+    ("ucast eth0 10.0.0.0/24", "ha.cf:4:12: error: ucast: invalid value: '10.0.0.0/24'; expected an IPv4 address"),
+    ("auto_failback maybe", "ha.cf:4:15: error: auto_failback: invalid value: 'maybe'; expected on, off or legacy"),
     ("node", "ha.cf:4: error: node: wrong number of values; expected node NAME..."),
-    ("node bad/name", "ha.cf:4:6: error: node: wrong value: 'bad/name'; expected a node name as `uname -n` prints it"),
-    ("node node2", "ha.cf:4: error: node: given before, in line 3: 'node2'; expected each node once"),
-    ("node NODE2", "ha.cf:4: error: node: differs from another only in upper and lower case: 'NODE2'; expected each node once; node2 is in line 3"),
-    ("node node3;node4", "ha.cf:4:6: error: node: wrong value: 'node3;node4'; expected a node name"),
-    ("logfile /var/log/", "ha.cf:4:9: error: logfile: wrong value: '/var/log/'; expected the path of a file, not of a directory"),
-    ("logfile ha-log", "ha.cf:4:9: error: logfile: wrong value: 'ha-log'; expected an absolute path"),
+    ("node bad/name", "ha.cf:4:6: error: node: invalid value: 'bad/name'; expected a node name as `uname -n` prints it"),
+    ("node node2", "ha.cf:4: error: node: already listed on line 3: 'node2'; expected unique node names"),
+    ("node NODE2", "ha.cf:4: error: node: differs from another node name only in case: 'NODE2'; expected unique node names; node2 is on line 3"),
+    ("node node3;node4", "ha.cf:4:6: error: node: invalid value: 'node3;node4'; expected a node name"),
+    ("logfile /var/log/", "ha.cf:4:9: error: logfile: invalid value: '/var/log/'; expected the path of a file, not of a directory"),
+    ("logfile ha-log", "ha.cf:4:9: error: logfile: invalid value: 'ha-log'; expected an absolute path"),
     ("logfile /a /b", "ha.cf:4: error: logfile: wrong number of values: '/a /b'; expected logfile PATH"),
-    ("debugfile debug", "ha.cf:4:11: error: debugfile: wrong value: 'debug'; expected an absolute path"),
-    ("logfacility local9", "ha.cf:4:13: error: logfacility: wrong value: 'local9'; expected a syslog facility"),
-    ("debug 256", "ha.cf:4:7: error: debug: wrong value: '256'; expected a whole number from 0 to 255"),
+    ("debugfile debug", "ha.cf:4:11: error: debugfile: invalid value: 'debug'; expected an absolute path"),
+    ("logfacility local9", "ha.cf:4:13: error: logfacility: invalid value: 'local9'; expected a syslog facility"),
+    ("debug 256", "ha.cf:4:7: error: debug: invalid value: '256'; expected a whole number from 0 to 255"),
     ("ping", "ha.cf:4: error: ping: wrong number of values; expected ping ADDRESS..."),
-    ("ping 10.0.0", "ha.cf:4:6: error: ping: wrong value: '10.0.0'; expected an IPv4 address"),
+    ("ping 10.0.0", "ha.cf:4:6: error: ping: invalid value: '10.0.0'; expected an IPv4 address"),
     ("stonith baytech", "ha.cf:4: error: stonith: wrong number of values: 'baytech'; expected stonith TYPE CONFIGFILE"),
-    ("stonith baytech conf", "ha.cf:4:17: error: stonith: wrong value: 'conf'; expected an absolute path"),
+    ("stonith baytech conf", "ha.cf:4:17: error: stonith: invalid value: 'conf'; expected an absolute path"),
     ("stonith_host *", "ha.cf:4: error: stonith_host: wrong number of values: '*'; expected stonith_host HOST|* TYPE"),
-    ("stonith_host a/b ssh x", "ha.cf:4:14: error: stonith_host: wrong value: 'a/b'; expected the node that reaches the device, or *"),
+    ("stonith_host a/b ssh x", "ha.cf:4:14: error: stonith_host: invalid value: 'a/b'; expected the node that reaches the device, or *"),
     ("stonith_host node3 ssh x", "ha.cf:4: error: stonith_host: no such node: 'node3'; expected one of node1, node2, or * for all"),
-    ("realtime perhaps", "ha.cf:4:10: error: realtime: wrong value: 'perhaps'; expected on or off"),
-    ("rtprio 100", "ha.cf:4:8: error: rtprio: wrong value: '100'; expected a whole number from 1 to 99"),
-    ("streamport -5", "ha.cf:4:12: error: streamport: wrong value: '-5'; expected a whole number"),
-    ("stop-grace x", "ha.cf:4:12: error: stop-grace: wrong value: 'x'; expected seconds"),
-    ("stonith_host * fence_x a=\x7fb", "ha.cf:4: error: a word is no plain text; expected printable characters in UTF-8"),
+    ("realtime perhaps", "ha.cf:4:10: error: realtime: invalid value: 'perhaps'; expected on or off"),
+    ("rtprio 100", "ha.cf:4:8: error: rtprio: invalid value: '100'; expected a whole number from 1 to 99"),
+    ("streamport -5", "ha.cf:4:12: error: streamport: invalid value: '-5'; expected a whole number"),
+    ("stop-grace x", "ha.cf:4:12: error: stop-grace: invalid value: 'x'; expected seconds"),
+    ("stonith_host * fence_x a=\x7fb", "ha.cf:4: error: invalid characters; expected printable characters in UTF-8"),
     ("keepalive 2\0", "ha.cf:4: error: the line contains a NUL byte; expected text"),
 ]  # fmt: skip
 
@@ -317,9 +317,7 @@ def test_all_problems_of_a_file_are_told_together_in_the_order_of_lines() -> Non
 
 def test_a_value_given_twice_is_warned_about_and_the_last_one_counts() -> None:
     text = f"{MINIMUM}deadtime 20\ndeadtime 10\n"
-    assert messages(text) == [
-        "/etc/ha.d/ha.cf:5: warning: deadtime is given again (first in line 4); the last one counts"
-    ]
+    assert messages(text) == ["/etc/ha.d/ha.cf:5: warning: deadtime is already set on line 4; the last value is used"]
     assert config(text).deadtime == 10_000
 
 
@@ -334,7 +332,8 @@ def test_a_comment_may_begin_in_the_middle_of_a_word_as_in_the_classic_program(t
     assert config(text).deadtime == 10_000
     assert config(text).ping == ("10.0.0.9",)
     assert messages(text)[0] == (
-        "/etc/ha.d/ha.cf:4: warning: deadtime: a comment begins in the middle of a word; the word ends there; "
+        "/etc/ha.d/ha.cf:4: warning: deadtime: '#' in the middle of a word begins a comment; "
+        "the rest of the line is ignored; "
         "expected a blank before #"
     )
 
@@ -349,7 +348,7 @@ def test_a_comment_may_be_in_any_encoding_and_a_value_may_not() -> None:
     assert comment.problems == ()
     value = parse_ha_cf(f"{MINIMUM}stonith_host * fence_x name=gr\u00fcn\n".encode("latin-1"), PATH, "node1")
     assert [render(problem) for problem in value.problems] == [
-        "/etc/ha.d/ha.cf:4: error: a word is no plain text; expected printable characters in UTF-8"
+        "/etc/ha.d/ha.cf:4: error: invalid characters; expected printable characters in UTF-8"
     ]
 
 

@@ -61,12 +61,12 @@ def test_a_link_of_ipv6_is_read(line: str, link: Ucast | Mcast) -> None:
         ("ucast eth0 fe80::2%eth1", "an address on eth0, the interface of this line: fe80::2"),
         ("ucast eth0 fd00::2%eth0", "fd00::2: only a link-local address"),
         ("ucast eth0 fe80::2%", "behind % the name of a network interface"),
-        ("ucast eth0 ff02::1", "the IPv6 address of one host"),
-        ("ucast eth0 ::", "the IPv6 address of one host"),
-        ("ucast eth0 ::ffff:10.0.0.2", "an IPv4 address as such: 10.0.0.2"),
+        ("ucast eth0 ff02::1", "an IPv6 unicast address"),
+        ("ucast eth0 ::", "an IPv6 unicast address"),
+        ("ucast eth0 ::ffff:10.0.0.2", "the plain IPv4 address 10.0.0.2"),
         ("ucast eth0 fd00::2/64", "an IPv4 address such as 10.0.0.2, an IPv6 address such as fd00::2"),
         ("mcast eth0 fd00::2 694 1 0", "a multicast address"),
-        ("mcast eth0 ff11::1 694 1 0", "a group whose scope, the fourth digit, is the link (2) or wider"),
+        ("mcast eth0 ff11::1 694 1 0", "a multicast group with link-local or wider scope"),
         ("ping fe80::1", "a link-local address with its interface, such as fe80::1%eth0"),
         ("arbiter third fe80::7", "a link-local address with its interface"),
     ],
@@ -177,7 +177,7 @@ def test_a_node_is_added_and_removed_on_the_links_of_each_family() -> None:
     ]  # fmt: skip
     assert with_node(more, "n1", [("eth0", "fd00::1"), ("eth1", "fe80::1")]) == more
     assert without_node(more, "n2", ["10.0.0.2", "fd00::2", "fe80::2"]) == text
-    with pytest.raises(CannotChange, match="eth0 has no ucast line of the family of fd00::2"):
+    with pytest.raises(CannotChange, match="fd00::2: eth0 has no ucast line with the same address family"):
         with_node("node n1\nucast eth0 10.0.0.1\n", "n2", [("eth0", "fd00::2")])
 
 
@@ -194,7 +194,7 @@ def test_the_last_line_of_each_family_stays() -> None:
 
 def test_an_address_moves_however_it_is_written_but_not_to_the_other_family() -> None:
     assert with_moved_address("ucast6 eth0 FD00:0::2 # n2\n", "fd00::2", "fd00::7") == "ucast6 eth0 fd00::7 # n2\n"
-    with pytest.raises(CannotChange, match="are not on one link"):
+    with pytest.raises(CannotChange, match="have different address families"):
         with_moved_address("ucast eth0 10.0.0.2\n", "10.0.0.2", "fd00::2")
 
 
@@ -207,6 +207,6 @@ def test_a_refused_sender_is_known_by_its_address() -> None:
 def test_the_last_ipv4_link_stays_while_a_node_knows_no_other(tmp_path: Path) -> None:
     refused = checked(tmp_path, "ucast lo ::1\n", only_ipv4=("n2",))
     assert refused.config is None
-    assert "error: no IPv4 link is left, and the version on n2 knows no other" in refused.lines[0]
+    assert "error: no IPv4 link is left, which would disconnect n2" in refused.lines[0]
     assert checked(tmp_path, "ucast lo ::1\nucast lo 127.0.0.1\n", only_ipv4=("n2",)).config is not None
     assert checked(tmp_path, "ucast lo ::1\n", only_ipv4=("removed",)).config is not None

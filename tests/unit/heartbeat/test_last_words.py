@@ -155,7 +155,7 @@ def test_last_words_open_after_everything_that_the_life_said_and_each_once() -> 
     words = sealer.seal_last([b"one", b"two"])
     opener.open(sealer.seal(b"alive"), "eth0")
     assert [opener.open(data, "eth0").payload for data in words] == [b"one", b"two"]
-    with pytest.raises(DatagramRefused, match="seen before"):
+    with pytest.raises(DatagramRefused, match="duplicate or outdated packet"):
         opener.open(words[0], "eth0")
 
 

@@ -134,7 +134,8 @@ def test_the_status_names_link_peers_and_sizes() -> None:
     link = LinkStatus("ucast eth0", ("b", "c"), (NarrowPath("b", 1500, 1400), NarrowPath("c", 1500, 1400)))
     assert render_status(Status("a", 1, 1, "running", None, NO_QUORUM, (link,), ()))[2:] == [
         "link ucast eth0: hears b, c",
-        "link ucast eth0: packets of 1500 bytes do not get through to or from b, c, those of 1400 do",
+        "link ucast eth0: MTU problem on the path to or from b, c: "
+        "packets of 1500 bytes are dropped, but packets of 1400 bytes arrive",
     ]
 
 

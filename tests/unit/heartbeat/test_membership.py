@@ -84,7 +84,7 @@ def test_a_node_that_is_not_in_the_node_list_joins_without_a_vote() -> None:
     assert cluster.members("a") == ("a", "b", "c")
     quorum = last_installed(cluster, "a").quorum
     assert (quorum.votes, quorum.expected) == (2, 2)
-    assert any("c takes part without a vote; `crm node add c`" in line for line in cluster.trace)
+    assert any("c has joined without a vote; run 'crm node add c'" in line for line in cluster.trace)
 
 
 # losing members
@@ -196,7 +196,7 @@ def test_a_node_without_agreement_for_deadtime_leaves_its_view_and_returns_when_
         cluster.network.cuts.clear()
         cluster.run(500)
     (lost, *_) = cluster.told("a", ViewLost)
-    assert "no view was agreed on within 1000 ms" in lost.reason
+    assert "no new membership was agreed within 1000 ms" in lost.reason
     cluster.run(90_000)
     assert cluster.in_one_view()
 

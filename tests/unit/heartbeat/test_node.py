@@ -363,7 +363,7 @@ def test_the_node_list_is_kept_when_a_majority_of_it_first_met_and_counts_before
 
     later = Bench(DurableState(generation=1, voted=16, nodes=("a", "b")), nodes=("a", "b", "c"))
     notes = [effect for effect in later.give(Booted()) if isinstance(effect, Note)]
-    assert any("ha.cf names c, without a vote" in note.text for note in notes)
+    assert any("Nodes in ha.cf that have no vote yet: c." in note.text for note in notes)
 
 
 def test_a_changed_node_list_counts_once_it_is_on_disk() -> None:
@@ -380,8 +380,15 @@ def test_a_changed_node_list_counts_once_it_is_on_disk() -> None:
 @pytest.mark.parametrize(
     ("nodes", "sentence"),
     [
-        (("a", "b"), "With 2 votes, both halves go on after an even split: without fencing its loser can't be known"),
-        (("a", "b", "c", "d"), "With 4 votes, neither half goes on after an even split"),
+        (
+            ("a", "b"),
+            "The cluster has 2 votes. If a network partition splits it evenly, "
+            "both nodes can keep quorum, which causes split brain unless fencing is configured",
+        ),
+        (
+            ("a", "b", "c", "d"),
+            "The cluster has 4 votes. If a network partition splits it evenly, neither half has quorum",
+        ),
     ],
 )
 def test_an_even_number_of_votes_is_explained_at_start(nodes: tuple[str, ...], sentence: str) -> None:

@@ -70,7 +70,7 @@ def test_a_datagram_opens_once_on_each_link(method: Method) -> None:
     assert (first.sender, first.payload, first.repeated) == (ALICE, b"hello", False)
     assert opener.open(data, "eth1").repeated
     for link in ("eth0", "eth1"):
-        with pytest.raises(DatagramRefused, match="seen before"):
+        with pytest.raises(DatagramRefused, match="duplicate or outdated packet"):
             opener.open(data, link)
 
 
@@ -89,7 +89,7 @@ def test_an_earlier_life_is_refused_once_a_later_one_was_heard() -> None:
     old, new = DatagramSealer(keys(), Member("alice", 7), SALT), DatagramSealer(keys(), Member("alice", 8), OTHER_SALT)
     recorded = old.seal(b"old")
     assert opener.open(new.seal(b"new"), "eth0").sender.generation == 8
-    with pytest.raises(DatagramRefused, match="earlier life"):
+    with pytest.raises(DatagramRefused, match="last restarted"):
         opener.open(recorded, "eth0")
 
 
@@ -169,7 +169,7 @@ def test_two_nodes_with_the_secret_get_a_stream_in_strict_order(method: Method) 
 
 @pytest.mark.parametrize("method", REAL_METHODS)
 def test_a_stranger_gets_no_stream(method: Method) -> None:
-    with pytest.raises(HandshakeFailed, match="does not know the secret"):
+    with pytest.raises(HandshakeFailed, match="does not have the cluster's key"):
         shake(keys(method, b"guess"), keys(method))
 
 
@@ -197,7 +197,7 @@ def test_the_wrong_peer_and_our_own_name_are_refused() -> None:
     with pytest.raises(HandshakeFailed, match="bob answered where carol was expected"):
         connector.receive_hello(StreamHandshake(keys(), BOB, b"2" * 32, expected=None).hello)
     acceptor = StreamHandshake(keys(), ALICE, b"2" * 32, expected=None)
-    with pytest.raises(HandshakeFailed, match="our own name"):
+    with pytest.raises(HandshakeFailed, match="same name as this node"):
         acceptor.receive_hello(connector.hello)
 
 
@@ -214,7 +214,7 @@ def test_the_connectors_key_holds_for_both_so_that_keys_can_be_changed_node_by_n
     "data", [b"", b"GET / HTTP/1.1\r\n", b"PKS\x01" + bytes(41), b"PKS\x01" + bytes(41) + b"\x05a"]
 )
 def test_a_hello_that_is_none_is_refused(data: bytes) -> None:
-    with pytest.raises(HandshakeFailed, match="does not speak our protocol"):
+    with pytest.raises(HandshakeFailed, match="does not use the Pacekeeper protocol"):
         StreamHandshake(keys(), BOB, b"2" * 32, expected=None).receive_hello(data)
 
 
@@ -225,6 +225,6 @@ def test_refusals_are_told_once_and_then_at_a_bounded_rate() -> None:
     ]
     told = [note for note in notes if note is not None]
     assert len(told) == 3
-    assert told[0].text == "A packet from 10.0.0.9:694 is refused: wrong digest"
-    assert told[1].text.endswith("(999 more were refused since the last such message)")
+    assert told[0].text == "Rejected a packet from 10.0.0.9:694: wrong digest"
+    assert told[1].text.endswith("(999 more rejected since the last such message)")
     assert refusals.total == len(notes)

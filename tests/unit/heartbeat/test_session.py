@@ -252,7 +252,7 @@ def test_an_old_life_of_a_peer_gets_no_link_any_more(pair: Wire) -> None:
     pair.sessions[reborn], pair.delivered[reborn] = Session(reborn), []
     pair.up(A, reborn)
     effects = pair.give(A, PeerLinkUp(B, 99))
-    assert effects == [CloseLink(B, 99, "an earlier life of this node")]
+    assert effects == [CloseLink(B, 99, "the connection is from before the peer's restart")]
 
 
 def test_nothing_is_queued_for_a_view_members_old_life_when_its_new_one_is_here(pair: Wire) -> None:
@@ -266,13 +266,13 @@ def test_nothing_is_queued_for_a_view_members_old_life_when_its_new_one_is_here(
 
 def test_a_new_life_of_this_node_closes_all_links(pair: Wire) -> None:
     link = pair.up(A, B)
-    assert CloseLink(B, link, "this node begins a new life") in pair.give(A, LifeChanged(Member("a", 2)))
+    assert CloseLink(B, link, "this node is rejoining the cluster") in pair.give(A, LifeChanged(Member("a", 2)))
 
 
 def test_an_acknowledgement_of_what_was_never_sent_costs_the_link(pair: Wire) -> None:
     link = pair.up(A, B)
     effects = pair.give(A, SegmentReceived(B, link, Ack(7)))
-    assert effects[0] == CloseLink(B, link, "it acknowledges chunk 7, which was never sent")
+    assert effects[0] == CloseLink(B, link, "the peer acknowledged chunk 7, which was never sent")
     assert isinstance(effects[1], Note)
 
 

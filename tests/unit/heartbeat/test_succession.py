@@ -1,4 +1,4 @@
-"""Who did not hear whom, as a member tells it when `b` is left out of the next view."""
+"""Who received no heartbeats from whom, as a member tells it when `b` is left out of the next view."""
 
 import pytest
 
@@ -12,8 +12,8 @@ A, B, C = (Member(name, 1) for name in "abc")
 @pytest.mark.parametrize(
     ("b_hears", "now", "told"),
     [
-        ((C,), 200, "b did not hear a"),
-        ((A, C), 200, "a did not hear b"),  # the coordinator's own word of it has not come yet
+        ((C,), 200, "b received no heartbeats from a"),
+        ((A, C), 200, "a received no heartbeats from b"),  # the coordinator's own word of it has not come yet
         ((A, C), 900, ""),  # it has fallen silent, and this node's timer is the last to fire
     ],
 )

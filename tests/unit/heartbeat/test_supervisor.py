@@ -318,7 +318,9 @@ def test_a_machine_that_goes_down_waits_for_no_crmd() -> None:
     assert node.wait(20 * 60_000 - 1) == []
     node.give(StopNodeAsked("said again, it gives no more time", within_ms=25 * 60_000))
     assert node.wait(1) == [TellExecutor(StopEverything("stop"))]
-    assert node.wait(5 * 60_000) == [EndHeartbeat(1, "the machine goes down, and not all resources are stopped")]
+    assert node.wait(5 * 60_000) == [
+        EndHeartbeat(1, "the machine is shutting down, and some resources have not stopped")
+    ]
 
 
 def test_no_goodbye_is_said_when_lrmd_ended_without_being_empty() -> None:
@@ -341,7 +343,7 @@ def test_a_node_whose_lrmd_dies_over_its_resources_leaves_without_a_goodbye() ->
         node.attach("lrmd")
         node.give(ExecutorReported(BUSY))
     assert [effect for effect in effects if isinstance(effect, EndHeartbeat | SayGoodbye)] == [
-        EndHeartbeat(1, "lrmd died 3 times while it stopped resources")
+        EndHeartbeat(1, "lrmd died 3 times while stopping resources")
     ]
 
 

@@ -11,27 +11,29 @@ from heartbeat.packets import WITHOUT_ARBITER
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from tests.unit.heartbeat.pair import ARBITER, NODES, ROUTER, TIES, Pair, outcome, ways
 
-PAGE = Path(__file__).parents[3] / "docs" / "user" / "two-nodes.md"
+PAGE = Path(__file__).parents[3] / "docs" / "user" / "quorum.md"
 
 ROWS = {
-    "n1 loses its power, or hangs": ("n1",),
-    "n1 reaches nobody: its port, its cable": ("n1-",),
-    "n1 is not heard by n2, but hears it": ("n1>n2",),
-    "the nodes don't hear each other; everything else works": ("n1-n2",),
-    "the address does not answer n1, or nobody": ("n1-router",),
-    "the arbiter is off, or out of reach of n1": ("n1-arbiter",),
-    "the address is off, then n1 loses its power": (ROUTER, "n1"),
-    "the arbiter is off, then n1 loses its power": (ARBITER, "n1"),
-    "the arbiter is off, then the nodes don't hear each other": (ARBITER, "n1-n2"),
+    "n1 loses power or hangs": ("n1",),
+    "n1 loses all connectivity": ("n1-",),
+    "packets from n1 to n2 are dropped": ("n1>n2",),
+    "only the path between the nodes fails": ("n1-n2",),
+    "the ping address is unreachable": ("n1-router",),
+    "the arbiter is unreachable": ("n1-arbiter",),
+    "the ping address is down, then n1 loses power": (ROUTER, "n1"),
+    "the arbiter is down, then n1 loses power": (ARBITER, "n1"),
+    "the arbiter is down, then the path between the nodes fails": (ARBITER, "n1-n2"),
 }
-"""What the manual says has happened, and what that is here."""
+"""The simulated faults for each row of the manual's table."""
+
+OUTCOMES = {"n1": "n1 continues", "n2": "n2 continues", "both, apart": "split brain", "both, together": "no change"}
 
 
 def table() -> list[str]:
-    """As it stands in the manual."""
-    lines = ["| what happens | neither | `ping` | `arbiter` |", "|---|---|---|---|"]
+    """Return the table that the manual must contain."""
+    lines = ["| Failure | No tiebreaker | Ping address | Arbiter |", "|---|---|---|---|"]
     for text, strikes in ROWS.items():
-        lines.append("| " + " | ".join((text, *(outcome(ties, *strikes) for ties in TIES.values()))) + " |")
+        lines.append("| " + " | ".join((text, *(OUTCOMES[outcome(ties, *strikes)] for ties in TIES.values()))) + " |")
     return lines
 
 
@@ -189,7 +191,7 @@ def test_a_node_whose_partner_has_no_arbiter_goes_on_without_one() -> None:
     pair.ties = TIES["neither"]
     pair.boot("n2")
     pair.run(12_000)
-    assert any("n2 does not ask the arbiter" in line for line in pair.trace)
+    assert any("has no effect because n2 does not use it" in line for line in pair.trace)
     pair.crash("n2")
     pair.run(1500)
     assert pair.serving() == ["n1"]

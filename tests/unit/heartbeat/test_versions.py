@@ -34,7 +34,7 @@ def test_who_comes_to_a_cluster_that_is_too_new_for_it_ends_and_says_what_to_ins
     bench = Bench()
     bench.live()
     (end,) = of(EndHeartbeat, bench.receive(beat(7, 8, ViewId(3, "b"))))
-    assert "too much newer than this node's (its protocol is 7 to 8, here 1 to 1)" in end.reason
+    assert "an incompatible newer version (protocol 7 to 8; this node supports 1 to 1)" in end.reason
 
 
 def test_of_two_that_begin_the_older_one_ends(monkeypatch) -> None:

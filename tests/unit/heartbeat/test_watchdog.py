@@ -89,7 +89,7 @@ def test_a_device_that_is_slower_than_the_others_is_an_error_that_says_what_foll
     _, said = machine.arm(driver)
     assert driver.timeout == timeout
     text = said["watchdog.too_slow"]
-    assert f"can't be set to less than {timeout} s, and without fencing the others take over after 10 s" in text
+    assert f"has a minimum timeout of {timeout} s, but without fencing, failover begins after 10 s" in text
     _, said = machine.arm(driver, stop_grace=(timeout - 10) * 1000)
     assert "watchdog.too_slow" not in said
 
@@ -122,7 +122,7 @@ def test_a_warning_ahead_of_the_time_must_not_strike_a_node_that_feeds(
 
 @pytest.mark.parametrize(
     ("options", "words"),
-    [(SETTIMEOUT, "it stops when heartbeat dies"), (FULL | ALARMONLY, "raises an alarm and does not reboot")],
+    [(SETTIMEOUT, "but not if heartbeat crashes"), (FULL | ALARMONLY, "raises an alarm and does not reboot")],
 )
 def test_a_device_that_does_less_than_people_expect_is_told(machine: Machine, options: int, words: str) -> None:
     _, said = machine.arm(Driver(options))
@@ -134,7 +134,7 @@ def test_a_device_that_cannot_be_stopped_is_told_before_somebody_stops_the_node(
     place.mkdir(parents=True)
     (place / "nowayout").write_text("1\n")
     _, said = machine.arm(Driver())
-    assert "this machine reboots after `heartbeat stop`, too" in said["watchdog.shortcoming"]
+    assert "this machine reboots even after `heartbeat stop`" in said["watchdog.shortcoming"]
 
 
 def test_the_letter_that_lets_it_stop_is_the_last_thing_written(machine: Machine) -> None:
@@ -150,4 +150,4 @@ def test_a_device_that_is_not_there_is_told_with_what_follows(machine: Machine) 
     machine.device.unlink()
     armed, (note,) = arm(str(machine.device), Milliseconds(1000), Milliseconds(0))
     assert armed is None
-    assert "a node that hangs is not rebooted" in note.text
+    assert "will not be rebooted if it hangs" in note.text

@@ -36,7 +36,7 @@ def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_com
         first, *_ = mine = list(visits(1001, EACH_MAX))
         assert [room.admit(each) for each in mine] == [""] * EACH_MAX
         refused = [room.admit(each) for each in visits(1001, 50)]
-        assert refused == [f"user 1001 has {EACH_MAX} connections here already: end one first"] * 50
+        assert refused == [f"user 1001 already has {EACH_MAX} connections to this daemon: close one first"] * 50
         assert [note.fields for note in notes] == [{"pid": 10010, "uid": 1001}] * LINES_MAX
         assert [room.admit(each) for each in visits(1002, 1)] == [""]
         room.release(first)

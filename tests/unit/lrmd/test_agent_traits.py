@@ -149,4 +149,4 @@ def test_what_is_wrong_with_an_agent_is_said_once(tmp_path: Path) -> None:
     for _ in range(3):
         world.learn()
         world.answer("", 3)
-    assert world.complaints == ["its meta-data action exited with 3"]
+    assert world.complaints == ["the meta-data action exited with 3"]

@@ -76,20 +76,20 @@ def test_shipped_agents_can_be_preferred(tmp_path: Path) -> None:
     ("agent", "code", "text"),
     [
         ("ocf:heartbeat:Nothing", OcfExit.NOT_INSTALLED, "resource.d/heartbeat/Nothing does not exist"),
-        ("ocf:test:Plain", OcfExit.PERMISSION, "may not be executed"),
+        ("ocf:test:Plain", OcfExit.PERMISSION, "is not executable"),
         ("ocf:..:Plain", OcfExit.NOT_INSTALLED, "does not exist"),
         ("ocf:test:../../../bin/sh", OcfExit.NOT_INSTALLED, "does not exist"),
         ("lsb:ghost", OcfExit.NOT_INSTALLED, "init.d"),
         ("lsb:../web", OcfExit.NOT_INSTALLED, "not found"),
         ("heartbeat:ghost", OcfExit.NOT_INSTALLED, "config/resource.d"),
         ("stonith:fence_ghost", OcfExit.NOT_INSTALLED, "fence"),
-        ("systemd:../web", OcfExit.NOT_INSTALLED, "not the name of a unit"),
+        ("systemd:../web", OcfExit.NOT_INSTALLED, "not a valid systemd unit name"),
         ("service:ghost", OcfExit.NOT_INSTALLED, "neither an init script nor a systemd unit has this name"),
         ("stonith:reboot", OcfExit.NOT_INSTALLED, "cluster-glue"),
         (
             "upstart:web",
             OcfExit.NOT_INSTALLED,
-            "'upstart' is not supported; supported are ocf, lsb, heartbeat, systemd, service, stonith",
+            "'upstart' is not supported. Use one of ocf, lsb, heartbeat, systemd, service, stonith",
         ),
     ],
 )
@@ -313,7 +313,7 @@ def test_values_that_are_kept_in_files_of_the_node_reach_the_agent(tmp_path: Pat
     monitor = operation("ocf:pacekeeper:Dummy", "monitor", parameters={"passwd": MARK, "state": "x"})
     assert launch(found.prepare(monitor)).environment["OCF_RESKEY_passwd"] == "geheim"
     secret.unlink()
-    with pytest.raises(SecretMissing, match=r"the value of passwd can't be read from .*: No such file") as caught:
+    with pytest.raises(SecretMissing, match=r"cannot read the secret passwd from .*: No such file") as caught:
         found.prepare(operation("ocf:pacekeeper:Dummy", "start", parameters={"passwd": MARK}))
     assert caught.value.status == OperationStatus.NO_SECRETS
     # What can't be stopped would get the node fenced.

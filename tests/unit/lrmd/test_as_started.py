@@ -40,7 +40,7 @@ def test_the_log_says_what_was_changed_but_no_values() -> None:
     node = started()
     node.order(operation("vip", "stop", parameters=NEW, agent=OTHER))
     (note,) = [each for each in node.effects if isinstance(each, Note) and each.event == "operation.as_started"]
-    assert note.text == "vip is stopped with what it was started with; changed since: agent, ip"
+    assert note.text == "Stopping vip with the parameters from its start. Changed since then: agent, ip"
 
 
 def test_what_belongs_to_the_operation_is_todays() -> None:

@@ -69,7 +69,7 @@ def test_one_that_is_not_there_is_named(plugins: ClassicPlugins, kind: str) -> N
 
 
 def test_without_the_command_the_package_is_named(tmp_path: Path) -> None:
-    with pytest.raises(AgentNotFound, match="need the package cluster-glue"):
+    with pytest.raises(AgentNotFound, match="install the package cluster-glue"):
         ClassicPlugins({}, [tmp_path]).prepare(operation("external/ipmi"), "monitor")
 
 

@@ -144,7 +144,7 @@ def test_a_value_in_a_file_of_roots_is_not_handed_to_the_agent_of_somebody_else(
     (answer,) = member.heard
     assert isinstance(answer, Ran)
     assert answer.exit_code
-    assert "the value of passwd is in a file that only root may read" in answer.errors
+    assert "the value of passwd is a secret that only root may read" in answer.errors
     assert [run.launch.environment["OCF_RESKEY_passwd"] for run in executor.runs] == ["hidden"]
 
 
@@ -164,7 +164,7 @@ def test_daemons_that_cannot_change_the_user_say_what_to_do(tmp_path: Path) -> N
     member = FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000), who=ClientCategory.MEMBER)
     executor.serve(member)
     assert executor.runs == []
-    assert cast(Refused, member.heard[0]).reason.endswith("call it yourself")
+    assert cast(Refused, member.heard[0]).reason.endswith("Run the agent directly")
 
 
 def test_one_user_has_so_many_agents_run_at_the_same_time_and_no_more(tmp_path: Path) -> None:

@@ -319,7 +319,7 @@ def test_a_script_without_a_status_counts_as_running_where_it_was_started(tmp_pa
             assert codes == [OcfExit.NOT_RUNNING, OcfExit.OK, OcfExit.OK]
             node.order(agent, "monitor", interval_ms=10_000)
             assert (await node.expect(Finished)).exit_code == OcfExit.OK
-            assert "it knows no status" in node.log()
+            assert "the script has no status action" in node.log()
             codes = [(await node.run(agent, action)).exit_code for action in ("stop", "monitor")]
             assert codes == [OcfExit.OK, OcfExit.NOT_RUNNING]
 
@@ -577,7 +577,7 @@ def test_meta_data_that_does_not_come_holds_a_result_up_for_half_of_its_time_at_
             raise AssertionError("each result waits for the meta-data")
 
     def waited_for(node: ExecutorProcess) -> int:
-        return node.log().count("did not end within 5 s")
+        return node.log().count("meta-data action timed out after 5 s")
 
     run(body())
 
@@ -621,6 +621,6 @@ def test_an_agent_without_meta_data_works_and_the_log_says_once_what_that_means(
             for action in ("start", "monitor", "stop", "start"):
                 result = await node.run(test_type("Silent"), action)
                 assert (result.exit_code, result.traits) == (OcfExit.OK, None)
-            assert node.log().count("a change of its parameters will restart its resources") == 1
+            assert node.log().count("any parameter change restarts the resources") == 1
 
     run(body())

@@ -30,10 +30,10 @@ def test_orders_of_the_newest_dc_are_taken_in_any_newer_transition() -> None:
 @pytest.mark.parametrize(
     ("late", "expected"),
     [
-        (stamp(3, 2, "n2", 5), "view 3 round 2, n1 has ordered in view 4 round 2"),
-        (stamp(4, 1, "n2", 50), "view 4 round 1, n1 has ordered in view 4 round 2"),
-        (stamp(4, 2, "n2", 50), "ordered by n2"),
-        (stamp(4, 2, "n1", 2), "transition 2, n1 has ordered in view 4 round 2 transition 3"),
+        (stamp(3, 2, "n2", 5), "(membership 3, election 2), but a request from n1 (membership 4, election 2,"),
+        (stamp(4, 1, "n2", 50), "(membership 4, election 1), but a request from n1 (membership 4, election 2,"),
+        (stamp(4, 2, "n2", 50), "the request is from n2"),
+        (stamp(4, 2, "n1", 2), "transition 2, but a request from n1 (membership 4, election 2, transition 3)"),
     ],
     ids=["older view", "older round", "another DC of the same round", "older transition"],
 )
@@ -51,7 +51,7 @@ def test_a_view_that_is_installed_makes_orders_of_earlier_views_stale_even_if_no
     node = Node.ready()
     node.give(ViewChanged(ViewState(number=6, generation=7)))
     reason = refusal(node, node.order(operation("vip", "start"), stamp(5)))
-    assert reason == "ordered in view 5, view 6 holds"
+    assert reason == "the request is from membership 5, but the current membership is 6"
     assert node.begun == []
 
 
@@ -70,7 +70,7 @@ def test_outside_a_view_every_order_is_refused() -> None:
         (4, Forget(4, stamp(9), "vip")),
     ):
         node.say(message)
-        assert Refused(request, "this node is in no view") in node.reports
+        assert Refused(request, "this node is not a cluster member") in node.reports
     assert node.begun == []
 
 
@@ -97,7 +97,7 @@ def test_the_local_controller_may_stop_a_resource_while_its_node_is_in_no_view()
 def test_a_local_order_that_is_no_stop_is_refused() -> None:
     node = Node.ready()
     reason = refusal(node, node.order(operation("vip", "start"), stamp(0, dc="")))
-    assert reason == "an order without a view may only stop a resource"
+    assert reason == "only stop requests are accepted without a DC"
 
 
 def test_a_local_stop_does_not_change_which_dc_is_the_newest() -> None:
@@ -115,7 +115,7 @@ def test_a_new_executor_remembers_the_newest_order_of_the_old_one() -> None:
     new = Node.ready(old.directory)
     reason = refusal(new, new.order(operation("db", "start"), stamp(4, 1, "n2", 9)))
     assert reason is not None
-    assert "n1 has ordered in view 4 round 2" in reason
+    assert "a request from n1 (membership 4, election 2," in reason
 
 
 def test_a_refused_order_leaves_nothing_behind() -> None:

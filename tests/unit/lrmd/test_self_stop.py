@@ -59,7 +59,7 @@ def test_meanwhile_only_stops_are_taken() -> None:
     node = started("vip")
     node.give(SupervisorGone())
     request = node.order(operation("db", "start"))
-    assert node.reports[-1] == Refused(request, "only stops are taken: the messaging layer died")
+    assert node.reports[-1] == Refused(request, "only stop requests are accepted: the messaging layer died")
     assert node.begun == []
 
 
@@ -165,7 +165,7 @@ def test_while_everything_is_stopped_no_order_is_taken() -> None:
     node = started("vip")
     node.give(StopEverything("the node leaves"))
     request = node.order(operation("db", "start"))
-    assert node.reports[-1] == Refused(request, "the executor stops everything itself: the node leaves")
+    assert node.reports[-1] == Refused(request, "the executor is stopping all resources: the node leaves")
 
 
 def test_an_executor_restarted_in_the_middle_goes_on_with_what_is_left() -> None:

@@ -69,7 +69,7 @@ def test_an_operation_runs_beside_the_executor(finder: AgentFinder) -> None:
 
 def test_without_systemd_nothing_of_it_runs(finder: AgentFinder) -> None:
     drop_in.UNITS.rmdir()
-    with pytest.raises(AgentNotFound, match="systemd does not run on this node, where process 1 is "):
+    with pytest.raises(AgentNotFound, match="systemd is not running on this node [(]process 1 is "):
         ask(finder, "systemd", "web", "start")
     assert ask(finder, "systemd", "web", "stop") == ImmediateResult(OcfExit.OK)
 
@@ -137,8 +137,8 @@ def test_a_state_that_does_not_last_ends_no_operation(
     ("state", "job", "why"),
     [
         (UnitState("failed", result="exit-code 3"), "failed", "the unit has failed (exit-code 3)"),
-        (UnitState("inactive"), "dependency", "a unit that it requires did not start"),
-        (UnitState("inactive"), "canceled", "its start was canceled"),
+        (UnitState("inactive"), "dependency", "a required unit did not start"),
+        (UnitState("inactive"), "canceled", "the start job was cancelled"),
         (UnitState("inactive", is_condition_met=False), "done", "a condition or an assertion"),
         (UnitState("inactive", result="success"), "done", "RemainAfterExit=yes"),
     ],

@@ -48,7 +48,7 @@ def test_each_word_of_a_choice_is_tried():
 
 @pytest.mark.parametrize(("place", "name"), IGNORED)
 def test_what_is_ignored_says_so_where_it_is_looked_up(place, name, capsys):
-    said = f"without effect here: {CATALOGUE[place, name].ignored}"
+    said = f"has no effect: {CATALOGUE[place, name].ignored}"
     assert any(line.startswith(f"| `{name}` ") and said in line for line in PAGE.read_text().splitlines())
     assert said in option_page(name)
     if place == "cluster":

@@ -65,7 +65,7 @@ def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, mon
             there.send(Owned("no"))
             there.close()
             heard = begun(here)
-            assert [await heard.get(), await heard.get()] == [Owned("no"), "the other end has closed the link"]
+            assert [await heard.get(), await heard.get()] == [Owned("no"), "the peer closed the connection"]
             assert await strangers[0][0].read() == b""
             for _, writer in strangers:
                 writer.close()
@@ -115,9 +115,9 @@ def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
         ):
             pacemaker = MachineAddress(*other.sockets[0].getsockname())
             for config, where, certificate, said in (
-                (tmp_path, address, "", "knows no certificate of db7"),
+                (tmp_path, address, "", "no certificate is registered for db7"),
                 (tmp_path / "none", address, fingerprint, "member.pem"),
-                (tmp_path, address, "00", "another certificate than that of db7"),
+                (tmp_path, address, "00", "a certificate that does not belong to db7"),
                 (tmp_path / "other", address, fingerprint, "not valid in this cluster"),
                 (tmp_path, pacemaker, fingerprint, "pacemaker_remoted"),
             ):

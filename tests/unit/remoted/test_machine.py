@@ -78,7 +78,7 @@ def test_who_takes_it_from_an_owner_that_is_heard(owner, other, wins):
         assert isinstance(answer, RemoteState)
         assert machine.told(1) == [Owned(f"it belongs to {other.standing.member} now")]
     else:
-        assert answer == Owned("it belongs to n1, which lives and is heard there")
+        assert answer == Owned("it is controlled by n1, which is still connected to it")
         assert machine.told(1) == [Rival("n2")]
 
 
@@ -93,7 +93,9 @@ def test_an_equal_gets_it_when_the_owner_is_silent_or_gone():
 
 
 def test_two_names_for_one_machine_do_not_take_it_from_each_other():
-    assert Played().say(2, claim("n1", 5, MAJORITY, node="db8")) == [Owned("it is connected to as db7, by n1")]
+    assert Played().say(2, claim("n1", 5, MAJORITY, node="db8")) == [
+        Owned("it is already connected to n1 under the name db7")
+    ]
 
 
 def test_orders_are_taken_from_the_owner_and_by_the_newest_state_alone():
@@ -133,7 +135,7 @@ def test_the_lease_is_renewed_only_by_who_may_run_resources():
     machine.give(TimerFired(LEASE_TIMER))
 
     assert [(each.leave, each.ends) for each in machine.of(EmptyExecutor)] == [((), False)]
-    assert "it is stopping what it runs" in machine.say(2, claim("n2", 6, MAJORITY))[0].reason
+    assert "it is stopping its resources" in machine.say(2, claim("n2", 6, MAJORITY))[0].reason
     machine.give(SelfStopFinished())
     machine.give(LifeBegan(8))
     machine.give(ExecutorConnected())

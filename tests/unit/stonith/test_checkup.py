@@ -51,7 +51,10 @@ def test_each_node_but_this_one_is_asked_about_under_the_device_s_name_for_it() 
 def test_a_device_that_says_of_a_member_that_it_is_off_would_switch_something_else() -> None:
     said: Said = {"metadata": metadata("status"), "status": (2, "")}
     _, (_, second, third) = check(said, members=("n1", "n2"), pcmk_host_list="n2 n3")
-    assert (second.ok, second.text) == (False, "it says that N2 is off, and N2 is up: it would switch something else")
+    assert (second.ok, second.text) == (
+        False,
+        "it reports that N2 is off although N2 is up, so it would fence the wrong machine",
+    )
     assert (third.ok, third.text) == (True, "off"), "it is no member"
 
 
@@ -87,4 +90,4 @@ def test_an_agent_that_tells_no_states_is_as_good_as_its_monitor() -> None:
 def test_an_agent_without_metadata_is_named_with_the_reason() -> None:
     _, (answer,) = check({"metadata": (0, "usage: …")})
     assert (answer.ok, answer.target) == (False, "")
-    assert answer.text.startswith("its agent does not describe itself: it is not well-formed XML")
+    assert answer.text.startswith("cannot read the agent's metadata: it is not well-formed XML")

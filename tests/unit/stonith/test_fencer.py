@@ -333,7 +333,7 @@ def test_we_refuse_to_fence_ourselves_for_others() -> None:
     bench = Bench()
     bench.configure(static("ipmi", "n1"))
     bench.give(PeerSaid("n2", ForwardRequest("n2.4", "n1", "off", 1000, "crmd")))
-    assert bench.sent() == [SendFencer(("n2",), ForwardResult("n2.4", False, "", "a node does not fence itself"))]
+    assert bench.sent() == [SendFencer(("n2",), ForwardResult("n2.4", False, "", "a node cannot fence itself"))]
 
 
 def test_two_members_that_ask_each_other_do_not_wait_for_each_other() -> None:
@@ -361,7 +361,7 @@ def test_nobodys_word_makes_a_member_that_is_heard_count_as_down() -> None:
     bench.configure(static("ipmi"))
     bench.give(FenceConfirmed(9, "N2", "admin", WALL))
     assert [(done.id, done.ok) for done in bench.done()] == [(9, False)]
-    assert "hears it" in bench.done()[0].reason
+    assert "still sending heartbeats" in bench.done()[0].reason
     assert not bench.fencer.records()
     bench.confirm("n2", 10)
     assert [(done.id, done.ok) for done in bench.done()] == [(10, True)]
@@ -408,7 +408,7 @@ def test_what_our_own_earlier_life_had_asked_for_is_closed() -> None:
     bench.configure()
     bench.give(PeerSaid("n3", ShareRecords((record("n1"),))))
     (it,) = bench.fencer.records()
-    assert (it.state, it.reason) == ("failed", "the controller that asked was restarted")
+    assert (it.state, it.reason) == ("failed", "the controller that requested fencing was restarted")
 
 
 def test_serial_fencing_takes_one_target_after_the_other() -> None:

@@ -80,10 +80,16 @@ def test_devices_are_tried_first() -> None:
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        ({"promise": None}, "it has not said that a watchdog resets it"),
-        ({"promise": WatchdogPromise("n2", 6, WATCHDOG_MS, Milliseconds(LOST_AT))}, "it has not said"),
-        ({"promise": WatchdogPromise("n2", 7, WATCHDOG_MS, None)}, "no majority of at least three nodes"),
-        ({"hosts": ("n3",)}, "no watchdog's device names it"),
+        ({"promise": None}, "it has not reported an active watchdog"),
+        (
+            {"promise": WatchdogPromise("n2", 6, WATCHDOG_MS, Milliseconds(LOST_AT))},
+            "it has not reported an active watchdog",
+        ),
+        (
+            {"promise": WatchdogPromise("n2", 7, WATCHDOG_MS, None)},
+            "requires a majority in a cluster of at least three nodes",
+        ),
+        ({"hosts": ("n3",)}, "no fence_watchdog device lists it"),
         ({"watchdog_ms": 0}, "no fencing device is configured"),
     ],
     ids=["not armed, or of an older release", "an earlier life", "two nodes, or no majority", "not named", "off"],

@@ -26,9 +26,9 @@ def test_times_are_those_in_use_and_a_host_name_stands_for_a_name():
 @pytest.mark.parametrize(
     ("changed", "said"),
     [
-        ({"quorum.provider": None}, "nobody counts votes"),
-        ({"nodelist.node.0.name": "c"}, "the running Corosync is c; expected 'name: a'"),
-        ({"nodelist.node.0.nodeid": 8}, "not in its own nodelist"),
+        ({"quorum.provider": None}, "votequorum is not enabled"),
+        ({"nodelist.node.0.name": "c"}, "Corosync identifies this node as c; expected 'name: a'"),
+        ({"nodelist.node.0.nodeid": 8}, "not in the running Corosync's nodelist"),
         ({"nodelist.node.1.name": "A"}, "two nodes have the name a"),
         ({"nodelist.node.1.name": "b c"}, "the node 3 has the name 'b c'"),
         ({"nodelist.node.1.ring0_addr": "fd00::2"}, "the node 3 has no name"),
