@@ -6,7 +6,7 @@ from lab.simulator.stage import DEVICE, Stage
 
 
 def cib(*resources: str, stonith: bool = False, options: str = "", nodes: tuple[str, ...] = ()) -> str:
-    """A document with these resources; with `stonith` also a device that fences everything."""
+    """Return a CIB with these resources. `stonith` adds a device that can fence every node."""
     device = (
         f'<primitive id="{DEVICE}" class="stonith" type="fence_sim"><instance_attributes id="fence-p">'
         f'<nvpair id="fence-h" name="pcmk_host_list" value="n1 n2 n3 n4 n5"/>'

@@ -60,14 +60,14 @@ SETTINGS = Timing(keepalive_ms=200, warntime_ms=500, deadtime_ms=1000, initdead_
 
 @dataclass(slots=True)
 class Network:
-    """What happens to datagrams. A cut is directed: (from, to)."""
+    """Delays and losses of datagrams. A cut is directed: (from, to)."""
 
     delay_ms: tuple[int, int] = (0, 3)
     loss: float = 0.0
     duplicates: float = 0.0
     cuts: set[tuple[str, str]] = field(default_factory=set)
     swallows: Callable[[str, str, Packet], bool] = lambda sender, receiver, packet: False
-    """Datagrams (from, to, packet) that are lost besides."""
+    """Selects additional datagrams to drop, by sender, receiver and packet."""
 
 
 @dataclass(slots=True)
@@ -78,26 +78,26 @@ class Host:
     disk: DurableState = field(default_factory=DurableState)
     node: HeartbeatNode | None = None
     executor: ExecutorState = field(default_factory=lambda: ExecutorState(empty=True, settled=True))
-    """What lrmd reports when it attaches."""
+    """The state that lrmd reports when it attaches."""
     boots: int = 0
     timers: dict[str, tuple[Milliseconds, int]] = field(default_factory=dict)
     paused_since: Milliseconds | None = None
     backlog: list[Event] = field(default_factory=list)
     told: list[tuple[Milliseconds, HeartbeatToController]] = field(default_factory=list)
-    """What crmd was told over all lives, with the time."""
+    """Timestamped messages to crmd, across all incarnations."""
     history: list[View | None] = field(default_factory=list)
-    """The views in order; None: left it, or crashed."""
+    """The installed views in order. None marks a lost view or a crash."""
     quorum: Quorum | None = None
     exited: EndHeartbeat | None = None
     highest_installed: int = 0
 
 
 class Broken(AssertionError):
-    """Something that must hold does not."""
+    """A membership invariant was violated."""
 
 
 class Cluster:
-    """Run it with `run`, break it with the other methods."""
+    """A simulated cluster. `run` advances time, and the other methods inject faults or inspect state."""
 
     def __init__(
         self,
@@ -120,10 +120,10 @@ class Cluster:
         self._serial = 0
         self._views: dict[int, list[View]] = {}
 
-    # what a test does to it
+    # Fault injection
 
     def boot(self, *names: str) -> None:
-        """Start nodes from what their disks hold."""
+        """Start nodes from their saved state."""
         for name in names or self.hosts:
             host = self.hosts[name]
             if host.node is not None:
@@ -141,7 +141,7 @@ class Cluster:
             self._give(host, Booted())
 
     def crash(self, name: str) -> None:
-        """A power cut: what was not synced is lost, and so is all that is on its way to this node."""
+        """Cut a node's power, dropping its unsynced writes and the packets in transit to it."""
         host = self.hosts[name]
         if host.node is None:
             return
@@ -151,14 +151,14 @@ class Cluster:
         self._forget_view(host)
 
     def pause(self, name: str) -> None:
-        """The node stops running; what comes for it waits."""
+        """Pause a node and queue its events."""
         host = self.hosts[name]
         if host.node is not None and host.paused_since is None:
             self._log(name, "is paused")
             host.paused_since = self.now
 
     def wake(self, name: str) -> None:
-        """A paused node goes on: it is told of a long pause first, then of datagrams, then of timers."""
+        """Resume a node. It receives the notice of a long pause first, then datagrams, then timers."""
         host = self.hosts[name]
         if host.node is None or host.paused_since is None:
             return
@@ -176,13 +176,13 @@ class Cluster:
         self._give(self.hosts[name], StopNodeAsked("test"))
 
     def cut(self, one: str, other: str, both: bool = True) -> None:
-        """Datagrams from one to the other are lost (and back)."""
+        """Drop datagrams from `one` to `other`, and by default in the reverse direction too."""
         self.network.cuts.add((one, other))
         if both:
             self.network.cuts.add((other, one))
 
     def partition(self, *sides: Iterable[str]) -> None:
-        """Cut all connections between the sides; others heal."""
+        """Cut all connections between the sides, and restore all other connections."""
         self.network.cuts.clear()
         groups = [set(side) for side in sides]
         for one in self.hosts:
@@ -191,7 +191,7 @@ class Cluster:
                     self.network.cuts.add((one, other))
 
     def heal(self) -> None:
-        """The network is whole again, paused nodes wake, dead ones are started."""
+        """Restore the network, resume paused nodes and start dead nodes."""
         self.network.cuts.clear()
         self.network.loss = self.network.duplicates = 0.0
         self.network.delay_ms = (0, 3)
@@ -214,29 +214,29 @@ class Cluster:
                 self._happen(host, what)
         self.now = Milliseconds(end)
 
-    # what a test looks at
+    # Inspection
 
     def view(self, name: str) -> View | None:
-        """The view that a node is in, None when it is down too."""
+        """Return a node's view, or None if the node has no view or is down."""
         node = self.hosts[name].node
         return node.view if node is not None else None
 
     def members(self, name: str) -> tuple[str, ...]:
-        """The names of the view that a node is in."""
+        """Return the names of the members of a node's view."""
         view = self.view(name)
         return view.names if view is not None else ()
 
     def told(self, name: str, kind: type[Message]) -> list[Message]:
-        """All that a node's crmd was told of one kind."""
+        """Return the messages of one type that a node's crmd received."""
         return [message for _, message in self.hosts[name].told if isinstance(message, kind)]
 
     def in_one_view(self) -> bool:
-        """Whether all nodes that run are in one view of just these."""
+        """Return whether the running nodes share a view that contains no other node."""
         views = [self.view(name) for name, host in self.hosts.items() if host.node is not None]
         alive = tuple(sorted(name for name, host in self.hosts.items() if host.node is not None))
         return all(view is not None and view == views[0] and view.names == alive for view in views)
 
-    # the shell
+    # I/O shell
 
     def _log(self, name: str, text: str) -> None:
         self.trace.append(f"{self.now / 1000:08.3f} {name} {text}")
@@ -331,7 +331,7 @@ class Cluster:
         if host.history and host.history[-1] is not None:
             host.history.append(None)
 
-    # what must hold
+    # Invariants
 
     def _check_installed(self, host: Host, message: ViewInstalled) -> None:
         view = message.view
@@ -356,7 +356,7 @@ class Cluster:
             self._must(told or not gone, f"{member} is not in the view, and crmd is not told so")
 
     def check_continuity(self) -> None:
-        """Who went from one view to the next together really did: neither was elsewhere in between."""
+        """Check that members that moved together between two views installed no other view in between."""
         for host in self.hosts.values():
             for before, view in pairwise(host.history):
                 if before is not None and view is not None:

@@ -17,15 +17,15 @@ from ipc.transport import unix_sockets
 
 LARGE = 3_000_000
 TICK_VARIABLE = "PACEKEEPER_TEST_TICK_MS"
-"""Set: the controller sends numbered messages at this interval, and writes down where the peers' numbers have holes."""
+"""If set, the controller sends numbered messages at this interval and records gaps in its peers' numbers."""
 
 
 BUSY = "busy"
-"""While a file of this name is in the run directory, lrmd does not end: it still stops what it ran."""
+"""While this file exists in the run directory, lrmd does not exit, as if it were still stopping resources."""
 
 
 async def be_executor(directories: NodeDirectories) -> None:
-    """An lrmd without any resource."""
+    """Act as an lrmd without resources."""
     connection = await unix_sockets.connect(directories.heartbeat_socket)
     connection.send(msgspec.msgpack.encode(Attach("lrmd", os.getpid())))
     connection.send(msgspec.msgpack.encode(ExecutorState(empty=True, settled=True)))
@@ -35,7 +35,7 @@ async def be_executor(directories: NodeDirectories) -> None:
 
 
 class Controller:
-    """A crmd that greets every new view with a small and a large message, or counts."""
+    """A fake crmd that sends a small and a large message in every new view, or sends numbered messages."""
 
     def __init__(self, client: HeartbeatClient, told: TextIO) -> None:
         self.client = client
@@ -49,7 +49,7 @@ class Controller:
         self.told.flush()
 
     async def listen(self) -> None:
-        """Until heartbeat is gone."""
+        """Handle messages until heartbeat disconnects."""
         async for message in self.client.events():
             match message:
                 case Delivered(sender, view, payload) if payload.startswith(b"number "):
@@ -83,7 +83,7 @@ class Controller:
 
 
 async def be_controller(directories: NodeDirectories) -> None:
-    """A crmd without any opinion."""
+    """Run the fake crmd."""
     client = await HeartbeatClient.connect(directories)
     with (directories.run / "told").open("a", encoding="utf-8") as told:
         controller = Controller(client, told)

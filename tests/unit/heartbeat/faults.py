@@ -8,7 +8,7 @@ SIZES = (2, 3, 3, 4, 5)
 
 
 def live_through(seed: int, faults: int = 8) -> Cluster:
-    """Start a cluster, break it in `faults` ways, heal it, and see that it comes together. Raises Broken."""
+    """Start a cluster, inject `faults` faults, heal it and check that it converges. Raises Broken otherwise."""
     random = Random(seed)
     names = [f"n{number}" for number in range(1, random.choice(SIZES) + 1)]
     slow_disk = random.random() < 0.15
@@ -20,7 +20,7 @@ def live_through(seed: int, faults: int = 8) -> Cluster:
         _break_something(cluster, random, names)
         cluster.run(random.choice((3, 50, 400, 1100, 2500, 5000)))
     cluster.heal()
-    # The longest ways: initdead of nodes that were started just now while others stop; a suspicion that ends, a merge.
+    # Allow for the slowest cases: initdead of nodes that start while others stop, an expiring suspicion, and a merge.
     limit_ms = 4 * cluster.settings.deadtime_ms
     cluster.run(limit_ms)
     if not cluster.in_one_view():

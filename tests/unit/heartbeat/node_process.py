@@ -9,7 +9,7 @@ ROOT = Path(__file__).parents[3]
 
 
 def command_of(process: str) -> tuple[list[str], dict[str, str]]:
-    """Run the stand-in instead."""
+    """Return the command and environment of the fake child daemon."""
     command = [sys.executable, "-P", "-m", "tests.unit.heartbeat.fake_child", process]
     return command, {"PYTHONPATH": str(ROOT)}
 

@@ -16,14 +16,14 @@ PING_MS = 200
 
 
 class Pair(Cluster):
-    """The arbiter and the address are places in the network, too: `cut` takes their names."""
+    """A two-node cluster. `cut` also accepts the names of the arbiter and the ping address."""
 
     def __init__(self, ties: Tiebreakers, seed: int = 0, *, fencing: bool = False) -> None:
         super().__init__(NODES, seed)
         self.ties = ties
         self.fencing = fencing
         self.votes: dict[str, CastingVote] = {}
-        """On the arbiter's disk."""
+        """The arbiter's persisted votes."""
         self._arbiter_life = 100
         self.arbiter: Arbiter | None = None
         self.router_is_up = True
@@ -32,19 +32,22 @@ class Pair(Cluster):
             self.start_arbiter()
 
     def start_arbiter(self) -> None:
-        """With what its disk holds."""
+        """Start the arbiter from its saved state."""
         self._arbiter_life += 1
         self.arbiter = Arbiter(Member(ARBITER, self._arbiter_life), self.votes, self.now)
 
     def together(self) -> None:
-        """Both are up, in one view, and nothing has happened for long."""
+        """Bring both nodes into one stable view."""
         self.boot()
         self.run(12_000)
         assert self.in_one_view(), self.trace
         assert self.serving() == list(NODES)
 
     def strike(self, what: str) -> None:
-        """`n1`, `router`: it is off. `n1>n2`: that way is cut; `n1-n2`: both ways; `n1-`: all its ways."""
+        """Inject a fault.
+
+        `n1` or `router` powers that host off. `n1>n2` cuts one direction, `n1-n2` cuts both, and `n1-` isolates n1.
+        """
         if what.endswith("-"):
             for other in (*NODES, ARBITER, ROUTER):
                 self.cut(what[:-1], other)
@@ -65,7 +68,7 @@ class Pair(Cluster):
         return [name for name, host in running.items() if host.quorum is not None and host.quorum.quorate]
 
     def run(self, duration_ms: int) -> None:
-        """The addresses are asked all the time, and controllers say whether the cluster fences."""
+        """Advance time, supplying ping results and the controllers' fencing setting."""
         end = self.now + duration_ms
         while self._next_ping <= end:
             super().run(self._next_ping - self.now)
@@ -103,7 +106,7 @@ TIES = {"neither": Tiebreakers(), "ping": Tiebreakers(pings=True), "arbiter": Ti
 
 
 def outcome(ties: Tiebreakers, *strikes: str, seed: int = 0) -> str:
-    """Who serves when these things have happened to two nodes, one after the other."""
+    """Inject the faults in order, and return which nodes can run resources afterwards."""
     pair = Pair(ties, seed)
     pair.together()
     for strike in strikes:
@@ -116,7 +119,7 @@ def outcome(ties: Tiebreakers, *strikes: str, seed: int = 0) -> str:
 
 
 def ways(*places: str) -> Iterable[str]:
-    """Every single cut between them: each way, and both ways."""
+    """Yield every one-way and two-way cut between two of the hosts."""
     for one in places:
         for other in places:
             if one < other and {one, other} & set(NODES):

@@ -12,7 +12,7 @@ _kept: list[object] = []
 
 
 def main(argv: Sequence[str]) -> int:
-    """`nothing` leaves nothing."""
+    """Run an action. The action `nothing` leaks no state."""
     sys.stdout.write(f"{os.getpid()} {os.environ.get('WORD', '')}\n")
     match argv[1]:
         case "a daemon":

@@ -52,7 +52,7 @@ STAMP = OrderStamp(view=1, round=1, dc="n1", transition=1)
 
 
 def operation(resource: str, action: str, interval_ms: int = 0, **fields: object) -> Operation:
-    """An operation with a time limit of 20 s and no parameters, unless said otherwise."""
+    """Return an operation, by default with a 20 s timeout and no parameters."""
     values: dict[str, object] = {"timeout_ms": 20_000, "parameters": {}, "agent": DUMMY, **fields}
     return msgspec.convert(
         {"resource": resource, "action": action, "interval_ms": interval_ms, **msgspec.to_builtins(values)}, Operation
@@ -61,7 +61,7 @@ def operation(resource: str, action: str, interval_ms: int = 0, **fields: object
 
 @dataclass
 class RunDirectory:
-    """What outlives the executor."""
+    """The state that survives an executor restart."""
 
     head: SavedHead | None = None
     resources: dict[str, SavedResource] = field(default_factory=dict)
@@ -70,7 +70,7 @@ class RunDirectory:
 
 
 class Node:
-    """Performs effects and remembers them."""
+    """A harness that performs and records the executor's effects."""
 
     def __init__(self, directory: RunDirectory | None = None, settings: ExecutorSettings | None = None) -> None:
         self.directory = directory or RunDirectory()
@@ -87,7 +87,7 @@ class Node:
 
     @classmethod
     def ready(cls, directory: RunDirectory | None = None, settings: ExecutorSettings | None = None) -> "Node":
-        """A node in view 1 with a controller that has said Hello."""
+        """Return a node in view 1 with an attached controller."""
         node = cls(directory, settings)
         node.recover()
         node.give(SupervisorConnected())
@@ -97,7 +97,7 @@ class Node:
         return node
 
     def recover(self, alive: tuple[int, ...] = ()) -> None:
-        """Start on what the run directory holds; agents of the runs in `alive` are still there."""
+        """Start the executor from the run directory. The agents of the runs in `alive` are still running."""
         leftovers = tuple(
             UnfinishedOperation(note.run_id, note.call_id, note.operation, 4711, note.started, note.run_id in alive)
             for note in self.directory.notes.values()
@@ -109,7 +109,7 @@ class Node:
         )
 
     def give(self, event: Event) -> list[Effect]:
-        """One event; its effects."""
+        """Deliver an event and return its effects."""
         effects = self.executor.handle(event, self.now)
         for effect in effects:
             self._perform(effect)
@@ -117,34 +117,34 @@ class Node:
         return effects
 
     def say(self, message: ControllerToExecutor) -> list[Effect]:
-        """The controller says something."""
+        """Deliver a message from the controller."""
         return self.give(CrmdMessage(message))
 
     def order(self, what: Operation, stamp: OrderStamp = STAMP) -> int:
-        """The DC orders; the request's number."""
+        """Request an operation as the DC, and return the request number."""
         self.request += 1
         self.say(Execute(self.request, stamp, what))
         return self.request
 
     def cancel(self, resource: str, action: str, interval_ms: int) -> int:
-        """The DC cancels; the request's number."""
+        """Cancel an operation as the DC, and return the request number."""
         self.request += 1
         self.say(Cancel(self.request, STAMP, resource, action, interval_ms))
         return self.request
 
     def end(self, resource: str, exit_code: int = 0, **fields: object) -> list[Effect]:
-        """The agent that runs for this resource exits."""
+        """Simulate the exit of this resource's running agent."""
         run_id = next(run_id for run_id, what in self.running.items() if what.resource == resource)
         event = AgentExited(run_id, exit_code, exec_ms=5, started_at=WALL, ended_at=WALL)
         return self.give(msgspec.structs.replace(event, **fields))
 
     def run(self, what: Operation, exit_code: int = 0) -> None:
-        """Order, and let it end at once."""
+        """Request an operation and complete it immediately."""
         self.order(what)
         self.end(what.resource, exit_code)
 
     def advance(self, to_ms: int) -> None:
-        """Let time pass, up to this instant of the node's clock, firing timers in order."""
+        """Advance the node's clock to `to_ms`, firing timers in order."""
         while self.timers and min(self.timers.values()) <= to_ms:
             name = min(self.timers, key=lambda each: (self.timers[each], each))
             self.now = max(self.now, self.timers.pop(name))
@@ -156,7 +156,7 @@ class Node:
         return [message for message in self.reports if isinstance(message, Finished)]
 
     def table(self) -> ResourceTable:
-        """What a controller is told that attaches now."""
+        """Return the resource table that a newly attached controller receives."""
         self.say(Hello("crmd"))
         return [message for message in self.reports if isinstance(message, ResourceTable)][-1]
 
@@ -168,11 +168,11 @@ class Node:
         ]
 
     def notes(self) -> list[str]:
-        """Names of the events that were noted."""
+        """Return the names of the logged events."""
         return [effect.event for effect in self.effects if isinstance(effect, Note)]
 
     def supervisor(self) -> list[ToSupervisor]:
-        """What the messaging layer was told."""
+        """Return the messages sent to the supervisor."""
         return [effect for effect in self.effects if isinstance(effect, ToSupervisor)]
 
     def _perform(self, effect: Effect) -> None:

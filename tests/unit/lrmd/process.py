@@ -37,7 +37,7 @@ _decoder = msgspec.msgpack.Decoder(ChildToSupervisor)
 
 
 def directories_below(path: Path) -> NodeDirectories:
-    """Directories of a node, and the files that the tests' agents want."""
+    """Create a node's directories and the files that the test agents need."""
     for name in ("config/resource.d", "state", "run", "log", "init.d", "fence", "ocf/resource.d/test"):
         (path / name).mkdir(parents=True)
     return NodeDirectories(path / "config", path / "state", path / "run", path / "log")
@@ -51,12 +51,12 @@ def script(path: Path, text: str) -> Path:
 
 
 def ocf_agent(path: Path, text: str) -> Path:
-    """The same as an OCF agent, which has nothing to say of itself: meta-data fails and leaves no trace."""
+    """Write a shell script as an OCF agent whose meta-data action fails without side effects."""
     return script(path, f'[ "$1" = meta-data ] && exit 3\n{text}')
 
 
 async def eventually(condition: Callable[[], bool]) -> None:
-    """Wait until it holds, for a bounded time."""
+    """Wait until the condition is true, with a timeout."""
     async with asyncio.timeout(LIMIT_S):
         while not condition():  # noqa: ASYNC110
             await asyncio.sleep(0.01)
@@ -86,7 +86,7 @@ class ExecutorProcess:
     async def running(
         cls, path: Path, prefix: tuple[str, ...] = (), environ: dict[str, str] | None = None
     ) -> AsyncIterator["ExecutorProcess"]:
-        """An executor in view 1 with a controller attached; everything is gone afterwards."""
+        """Run an executor in view 1 with an attached controller, and clean up afterwards."""
         node = cls(path, prefix, environ)
         try:
             await node.supervise()
@@ -97,11 +97,11 @@ class ExecutorProcess:
             await node.clean_up()
 
     async def supervise(self) -> None:
-        """Listen as the messaging layer does."""
+        """Listen on the supervisor's socket."""
         self._server = await unix_sockets.serve(self.directories.heartbeat_socket, self._serve)
 
     async def supervisor_dies(self) -> None:
-        """The messaging layer is gone."""
+        """Simulate a crash of the supervisor."""
         assert self._server is not None
         self._server.close()
         if self._supervisor is not None:
@@ -109,7 +109,7 @@ class ExecutorProcess:
         self.directories.heartbeat_socket.unlink(missing_ok=True)
 
     def tell(self, message: SupervisorToChild) -> None:
-        """The messaging layer says something."""
+        """Send a message as the supervisor."""
         assert self._supervisor is not None
         self._supervisor.send(msgspec.msgpack.encode(message))
 
@@ -120,7 +120,7 @@ class ExecutorProcess:
             self._process = subprocess.Popen(self._command, env=self._environ(), cwd=ROOT, stderr=log)
 
     def start_another(self) -> int:
-        """Start a second one on the same directories; its exit code."""
+        """Start a second executor on the same directories, and return its exit code."""
         with open(self.path / "log" / "lrmd.log", "ab") as log:
             return subprocess.run(self._command, env=self._environ(), cwd=ROOT, stderr=log, timeout=LIMIT_S).returncode
 
@@ -136,7 +136,7 @@ class ExecutorProcess:
         }
 
     def kill(self) -> None:
-        """SIGKILL, as a crash does it."""
+        """Simulate a crash with SIGKILL."""
         assert self._process is not None
         self._process.kill()
         self._process.wait()
@@ -150,16 +150,16 @@ class ExecutorProcess:
 
     @property
     def pid(self) -> int:
-        """Of the executor."""
+        """Return the executor's process ID."""
         assert self._process is not None
         return self._process.pid
 
     def worker(self) -> int:
-        """Of the worker, the executor's only child."""
+        """Return the process ID of the worker, which is the executor's only child."""
         return int(Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text(encoding="ascii").split()[0])
 
     async def connect(self) -> ExecutorClient:
-        """A client that has said nothing yet."""
+        """Connect a client without sending a message."""
         for _ in range(LIMIT_S * 100):
             with suppress(OSError):
                 return await ExecutorClient.connect(self.directories)
@@ -167,7 +167,7 @@ class ExecutorProcess:
         raise AssertionError(f"the executor does not answer: {self.log()}")
 
     async def attach(self) -> ResourceTable:
-        """Attach as the controller, once the executor knows its view; what it knows."""
+        """Attach as the controller once the executor has a view, and return the resource table."""
         await eventually(
             lambda: any(isinstance(message, ExecutorState) for message in self.heard[self._heard_before :])
         )
@@ -177,12 +177,12 @@ class ExecutorProcess:
         return await self.expect(ResourceTable)
 
     def detach(self) -> None:
-        """The controller dies."""
+        """Simulate a crash of the controller."""
         assert self._client is not None
         self._client.close()
 
     def say(self, message: ControllerToExecutor) -> None:
-        """The controller says something."""
+        """Send a message as the controller."""
         assert self._client is not None
         self._client.send(message)
 
@@ -196,20 +196,20 @@ class ExecutorProcess:
         interval_ms: int = 0,
         timeout_ms: int = 10_000,
     ) -> None:
-        """The DC orders an operation."""
+        """Request an operation as the DC."""
         self._request += 1
         what = Operation(resource or agent.type, agent, action, interval_ms, timeout_ms, parameters or {})
         self.say(Execute(self._request, STAMP, what))
 
     async def run(self, agent: AgentName, action: str, parameters: dict[str, str] | None = None) -> Finished:
-        """Order, wait for the result, acknowledge it."""
+        """Request an operation, wait for its result and acknowledge the result."""
         self.order(agent, action, parameters)
         result = await self.expect(Finished)
         self.say(Acknowledge(result.call_id))
         return result
 
     async def expect(self, kind: type[T]) -> T:
-        """The next message of this kind; others are passed over."""
+        """Return the next message of this type, skipping other messages."""
         assert self._events is not None
         async with asyncio.timeout(LIMIT_S):
             async for message in self._events:
@@ -218,11 +218,11 @@ class ExecutorProcess:
         raise AssertionError(f"the connection ended: {self.log()}")
 
     def log(self) -> str:
-        """What the executor has logged."""
+        """Return the executor's log."""
         return (self.path / "log" / "lrmd.log").read_text(encoding="utf-8")
 
     async def clean_up(self) -> None:
-        """End the process, and whatever agents left in its run directory's notes."""
+        """Kill the executor and any agents recorded in its run directory."""
         if self._client is not None:
             self._client.close()
         if self._process is not None and self._process.poll() is None:

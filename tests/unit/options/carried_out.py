@@ -38,11 +38,11 @@ FENCED = f"option stonith-enabled=true; {DEVICE}"
 A = f"primitive a {AGENT} op monitor interval=10s"
 ON_N3 = "location l a 50 n3"
 TRUE = -1
-"""In `Stage.results`: the agent answers what is true."""
+"""The value in `Stage.results` that makes an agent report the resource's actual state."""
 
 
 class Watched(Stage):
-    """Knows what each agent was asked, and when. n1 becomes DC."""
+    """A simulated cluster that records every agent call with its time. n1 becomes DC."""
 
     def __init__(self, configuration: str, nodes: tuple[str, ...] = NODES) -> None:
         root = read(configuration.replace("; ", "\n")).root
@@ -63,11 +63,11 @@ class Watched(Stage):
         return self
 
     def times(self, what: str, since: int = 0) -> list[int]:
-        """When agents were asked something that begins so."""
+        """Return the times of the agent calls that start with `what`."""
         return [round((at - since) / 1000) for at, asked in self.asked if asked.startswith(what) and at >= since]
 
     def fenced(self, since: int = 0) -> list[int]:
-        """When a device was begun to be asked."""
+        """Return the times at which fence agents were started."""
         lines = (line.split() for line in self.trace if " fence agent " in line)
         return [round((int(words[0]) - since) / 1000) for words in lines if words[4] in ("reboot", "off")]
 
@@ -90,7 +90,7 @@ def effect(place: str, name: str, seen: dict[str | None, object]) -> Callable:
     return enter
 
 
-# nodes that come and go
+# joining and leaving nodes
 
 
 @effect("cluster", "dc-deadtime", {None: [0], "20s": [20]})
@@ -245,7 +245,7 @@ def who_is_let_in_by_a_device(setting):
     return sorted(line.split()[3] for line in cluster.trace if " lets " in line)
 
 
-# deciding and ordering
+# scheduling and action requests
 
 
 @effect("cluster", "cluster-recheck-interval", {None: 0, "10s": 3})
@@ -274,7 +274,7 @@ def when_an_order_without_an_answer_counts_as_failed(setting):
 
 
 def _four(action: str, setting: str, meta: str = "") -> Watched:
-    """Two resources on each of two nodes, for which an action takes three seconds."""
+    """Return a cluster with two resources on each of two nodes, where `action` takes three seconds."""
     lines = [f"primitive r{n} {AGENT} meta {meta}; location l{n} r{n} 50 n{n % 2 + 1}" for n in range(4)]
     cluster = Watched("; ".join((f"{UNFENCED} {setting}", *lines)), ("n1", "n2"))
     cluster.results = {(node, f"r{n}", action): (TRUE, 3000) for n in range(4) for node in cluster.names}
@@ -335,7 +335,7 @@ def how_many_of_three_inputs_are_kept(setting):
         writer = InputWriter(InputFiles(directory), written.put_nowait)
         for number in range(3):
             writer.keep(number, "input", b"<cib/>", 1, limit)
-        writer.keep(3, "error", b"<cib/>", 1, 1)  # when this one is written, those before it are
+        writer.keep(3, "error", b"<cib/>", 1, 1)  # written last, so it marks completion
         writing = asyncio.create_task(writer.run())
         while "pe-error" not in (await written.get()).text:
             pass
@@ -428,7 +428,7 @@ def where_a_resource_is_monitored(setting):
 
 
 class _Promoting(Watched):
-    """Its agent knows that it is promoted."""
+    """A cluster whose agent reports the promoted role."""
 
     monitor_says = OcfExit.OK
 

@@ -26,7 +26,7 @@ SCORES = "attribute n1 master-a=10; attribute n2 master-a=5"
 
 def _graph(situation: str, setting: str) -> Graph:
     given = read(situation.replace("{}", setting).replace("; ", "\n"))
-    for guest in given.root.iterfind(".//lrm_resource[@id='g']"):  # no line names the agent of its connection
+    for guest in given.root.iterfind(".//lrm_resource[@id='g']"):  # the syntax cannot name the connection's agent
         guest.attrib.update({"provider": "pacemaker", "type": "remote"})
     cluster = read_cluster(unpack_element(given.root), given.now)
     decide(cluster)
@@ -34,14 +34,14 @@ def _graph(situation: str, setting: str) -> Graph:
 
 
 def _words(action: Action) -> str:
-    """`start a n1`; empty for what is no news: probes, and points that others wait for."""
+    """Format an action as `start a n1`. Return an empty string for probes and pseudo-actions."""
     if action.kind == "pseudo_event" or action.task_key.endswith("_monitor_0"):
         return ""
     return " ".join(filter(None, (action.task, action.resource and action.resource.id, action.node_name)))
 
 
 def done(situation: str) -> Callable[[str], str]:
-    """What is done, in the order of the alphabet."""
+    """Return a function that lists the scheduled actions alphabetically."""
 
     def play(setting: str) -> str:
         actions = (action for synapse in _graph(situation, setting).synapses for action in synapse.actions)
@@ -51,7 +51,7 @@ def done(situation: str) -> Callable[[str], str]:
 
 
 def waited_for(what: str, situation: str) -> Callable[[str], str]:
-    """What has to be done before one action."""
+    """Return a function that lists the prerequisites of the action `what`."""
 
     def play(setting: str) -> str:
         synapses = {action.id: synapse for synapse in _graph(situation, setting).synapses for action in synapse.actions}
@@ -65,7 +65,7 @@ def waited_for(what: str, situation: str) -> Callable[[str], str]:
 
 
 def told(what: str, name: str, situation: str) -> Callable[[str], str | None]:
-    """One of the values that an action is ordered with."""
+    """Return a function that reads the attribute `name` of the action `what`."""
 
     def play(setting: str) -> str | None:
         actions = (action for synapse in _graph(situation, setting).synapses for action in synapse.actions)
@@ -76,7 +76,7 @@ def told(what: str, name: str, situation: str) -> Callable[[str], str | None]:
 
 
 def _health(options: str, colour: str, preference: int) -> Callable[[str], str]:
-    """n1 has a colour, and is preferred by so much."""
+    """Return a scenario in which n1 has this health colour and location score."""
     return done(
         f"{NODES}; option {options} {{}}; attribute n1 #health-disk={colour}; {A}; location l a {preference} n1"
     )

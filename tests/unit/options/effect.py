@@ -9,6 +9,6 @@ class Effect(NamedTuple):
     """cluster, resource, clone, group, device or operation."""
     name: str
     play: Callable[[str], object]
-    """Is given `NAME=VALUE`, or nothing where it is not set, and returns what is seen."""
+    """Runs the scenario with `NAME=VALUE`, or an empty string for the default, and returns the outcome."""
     seen: dict[str | None, object]
-    """By value; None: not set."""
+    """The expected outcome for each value. None means that the option is not set."""

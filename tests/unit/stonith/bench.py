@@ -29,7 +29,7 @@ NO_REBOOT = METADATA.replace('<action name="reboot"/>', "")
 
 
 class Largest:
-    """A generator that always gives the upper end."""
+    """A fake random generator that always returns the upper bound."""
 
     def randint(self, low: int, high: int) -> int:
         return high
@@ -37,7 +37,7 @@ class Largest:
 
 @dataclass
 class Bench:
-    """A fencer, the time, and what it asked for since the last look."""
+    """A fencer with a fake clock and the effects that the test has not yet consumed."""
 
     fencer: Fencer = field(default_factory=lambda: Fencer("n1", Largest()))
     now: int = 1000
@@ -57,7 +57,7 @@ class Bench:
         self.give(FenceRequested(number, target, action, timeout_ms, "crmd", WALL))
 
     def confirm(self, target: str, number: int = 9) -> None:
-        """A person says that a node is down, which the members do not hear."""
+        """Manually confirm that an unreachable node is down."""
         self.give(FencerMembers(tuple(name for name in ("n1", "n2", "n3") if name != target)))
         self.give(FenceConfirmed(number, target, "admin", WALL))
 
@@ -78,7 +78,7 @@ class Bench:
         return [effect for effect in self.out if isinstance(effect, SendFencer)]
 
     def asked(self) -> str:
-        """The key of the one request that was made to another member."""
+        """Return the key of the only request that was delegated to another member."""
         (key,) = [send.message.key for send in self.sent() if isinstance(send.message, ForwardRequest)]
         return key
 

@@ -39,7 +39,7 @@ STEP_MS = 50
 
 
 class Node:
-    """One core and all that it has asked for."""
+    """A core and its recorded effects."""
 
     def __init__(self, group, number, saved):
         self.group = group
@@ -48,7 +48,7 @@ class Node:
         self.disk = saved
         self.disk_hangs = False
         self.hangs = False
-        """It is given nothing."""
+        """If true, the node receives no events."""
         self.effects = []
         self.timers = {}
         self.unsynced = []
@@ -57,7 +57,7 @@ class Node:
         self.core = CorosyncNode(self.name, ring, INITDEAD_MS, ClusterSettings(0), saved, payload_max=PAYLOAD_BYTES)
 
     def give(self, *events):
-        """Only these; what follows from them waits for `Group.flush`."""
+        """Deliver these events. Any resulting events are queued until `Group.flush`."""
         for event in events:
             for effect in [] if self.hangs else self.core.handle(event, self.group.now):
                 self.effects.append(effect)
@@ -91,7 +91,7 @@ class Node:
         self.give(ControllerSaid(Transmit(to, self.core.view.number, payload)))
 
     def stop(self, *leave):
-        """Up to where its executor has ended."""
+        """Run the node's shutdown until its executor has exited."""
         self.get_ready_to_stop(*leave)
         self.end_executor()
 
@@ -103,12 +103,12 @@ class Node:
         self.give(empty, ProcessExited("crmd", 1, "exit code 0"), ProcessExited("lrmd", 1, "exit code 0"))
 
     def told(self, kind):
-        """What its controller was told of a kind."""
+        """Return the messages of one type that the controller received."""
         messages = (each.message for each in self.effects if isinstance(each, ToController))
         return [message for message in messages if isinstance(message, kind)]
 
     def said(self, kind):
-        """What it sent to the group of a kind."""
+        """Return the messages of one type that the node sent to the group."""
         messages = (each.message for each in self.effects if isinstance(each, Multicast))
         return [message for message in messages if isinstance(message, kind)]
 
@@ -118,7 +118,7 @@ class Node:
 
     @property
     def change(self):
-        """Who has left and who was lost by the last view."""
+        """Return the nodes that left and the nodes that were lost in the last view change."""
         last = self.told(ViewInstalled)[-1]
         return last.left, last.lost
 
@@ -132,7 +132,7 @@ class Node:
 
 
 class Group:
-    """One ring of all nodes, with quorum; `running` of them have a daemon, and have come as far as they can."""
+    """A quorate ring of all nodes. The daemons selected by `running` are started and run until idle."""
 
     def __init__(self, size=3, running=None, device_ms=0):
         self.now = 0
@@ -160,7 +160,7 @@ class Group:
         return iter(self.nodes.values())
 
     def start(self, number, saved=None, *, flush=True):
-        """A daemon, with the disk of the one before."""
+        """Start a daemon with the saved state of its predecessor."""
         before = self.nodes.get(number)
         node = self.nodes[number] = Node(self, number, saved or (before.disk if before else DurableState()))
         node.give(Booted(), self.words[number])
@@ -175,7 +175,7 @@ class Group:
         self.flush()
 
     def with_(self, node):
-        """The members of the group in its ring."""
+        """Return the group members in the same ring as `node`."""
         return [each for each in self if each.in_group and each.process.node in self.rings[node.process.node].nodes]
 
     def tell_group(self, node, *left):
@@ -184,13 +184,13 @@ class Group:
             each.give(GroupChanged((*(other.process for other in members), *self.ghosts), left))
 
     def dies(self, node):
-        """The daemon alone."""
+        """Kill the node's daemon, but not its Corosync."""
         node.hangs, node.in_group = True, False
         self.tell_group(node, Departure(node.process, "procdown"))
         self.flush()
 
     def ring(self, *numbers, quorate=True, two_node=False, flush=True):
-        """These form a ring. `quorate` None: votequorum has not spoken yet."""
+        """Form a ring of these nodes. If `quorate` is None, votequorum has not reported yet."""
         self._sequence += 4
         ring = RingChanged(RingId(self._sequence, numbers[0]), numbers)
         before = {number: self.rings[number] for number in numbers}
@@ -214,7 +214,7 @@ class Group:
                 self.nodes[number].give(self.words[number])
 
     def flush(self):
-        """Until nothing is under way."""
+        """Deliver events until the queue is empty."""
         while True:
             for node in self:
                 node.sync()

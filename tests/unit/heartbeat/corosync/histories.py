@@ -18,7 +18,7 @@ SETTLE_MS = 60_000
 
 
 class Bare(GroupProcess):
-    """The shell without executor and controller."""
+    """The simulated I/O shell without a real executor or controller."""
 
     def start_child(self, kind):
         pid = self.machine.next_pid()
@@ -50,7 +50,7 @@ class BareCluster(CorosyncCluster):
 
 
 def live_through(number):
-    """Raises InvariantBroken. There are more faults than in the seed of this number."""
+    """Run the simulator seed `number` with additional faults. Raises InvariantBroken on a violation."""
     seed, rng = ON_COROSYNC[number], random.Random(number)
     more = tuple(Fault(rng.randint(*SHORT_MS), rng.choice(KINDS), rng.getrandbits(32)) for _ in range(6))
     scenario = make(seed)
