@@ -1,13 +1,16 @@
-"""Runs the control transcripts: what controllers decide when views, daemons, agents and people act.
+"""Replay the control transcripts, which record how controllers react to failures and administrator commands.
 
-`REWRITE_TRANSCRIPTS=1` writes what happens now into the files; a difference is committed once it is understood.
+`REWRITE_TRANSCRIPTS=1` replaces the expected output with the current output. Review every difference before you
+commit it.
 
 Commands: `cluster NAME... resources=NAME,... [fencing] [option=NAME:VALUE]`, `boot [NAME...]`,
-`view NAME... [lost=NAME,...] [left=NAME,...]`, `run MILLISECONDS`, `settle`, `crash NAME` (the others get their view
-1 s later), `kill crmd NAME`, `stop crmd NAME`, `go on NAME`, `stop NAME`, `lose view NAME`, `dies RESOURCE on NAME`,
+`view NAME... [lost=NAME,...] [left=NAME,...]`, `run MILLISECONDS`, `settle`, `crash NAME` (the view changes 1 s
+later), `kill crmd NAME`, `stop crmd NAME`, `go on NAME`, `stop NAME`, `lose view NAME`, `dies RESOURCE on NAME`,
 `slow RESOURCE ACTION on NAME MILLISECONDS`, `fails RESOURCE ACTION on NAME`, `fencing fails`, `fencing works`,
-`property NAME VALUE at NAME`. Times are seconds since the cluster was
-made. Shown are the state machine, what the DC orders, what agents do, and warnings.
+`property NAME VALUE at NAME`.
+
+The output shows state changes, the DC's action requests, agent runs and warnings. Times are in seconds since the
+cluster was created.
 """
 
 import os

@@ -1,10 +1,11 @@
-"""Runs the membership transcripts: blocks of commands, `----`, and what the controllers were told.
+"""Replay the membership transcripts. Each block has commands, `----`, and the events that the controllers received.
 
-`REWRITE_TRANSCRIPTS=1` writes what happens now into the files; a difference is committed once it is understood.
+`REWRITE_TRANSCRIPTS=1` replaces the expected output with the current output. Review every difference before you
+commit it.
 
-Commands: `cluster NAME...` (with `votes=NAME,...` where not all have one), `boot [NAME...]`, `run MILLISECONDS`,
+Commands: `cluster NAME...` (with `votes=NAME,...` if only some nodes vote), `boot [NAME...]`, `run MILLISECONDS`,
 `crash NAME`, `pause NAME`, `wake NAME`, `stop NAME`, `cut ONE OTHER`, `cut FROM > TO`, `partition NAMES | NAMES`,
-`heal`. Times are seconds since the cluster was made.
+`heal`. Times are in seconds since the cluster was created.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""The clusters that most tests of the controllers begin with, and what they all look at in the end."""
+"""Simulated clusters and final assertions that the controller tests share."""
 
 from cib.configuration import node_id
 from cib.typed.status_view import transient_attributes

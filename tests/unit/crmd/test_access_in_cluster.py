@@ -1,4 +1,4 @@
-"""Access lists in a running cluster: the DC refuses what a user may not write, wherever the user asked."""
+"""The DC enforces ACLs on writes, whichever node receives the request."""
 
 import pytest
 
@@ -42,7 +42,7 @@ def answer(cluster: Stage, node: str, user: str, request: ClientRequest) -> Clie
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
 @pytest.mark.parametrize("user", ["operator", "anna:users,staff"])
-def test_a_user_changes_what_the_lists_allow_and_nothing_else(cluster: Stage, node: str, user: str) -> None:
+def test_user_can_change_only_what_acls_allow(cluster: Stage, node: str, user: str) -> None:
     refused = answer(cluster, node, user, ApplyCib(2, (OTHER,), force=True))
     assert isinstance(refused, Failed)
     assert refused.rc == 4
@@ -59,7 +59,7 @@ def test_the_record_of_the_last_change_names_the_user_without_groups(cluster: St
 
 
 @pytest.mark.parametrize("request_", [Fence(2, "n2", "off"), CleanupResource(2, "a")])
-def test_who_may_not_write_the_status_can_neither_fence_nor_clean_up(cluster: Stage, request_: ClientRequest) -> None:
+def test_fencing_and_cleanup_require_write_access_to_status(cluster: Stage, request_: ClientRequest) -> None:
     refused = answer(cluster, "n1", "operator", request_)
     assert isinstance(refused, Failed)
     assert refused.rc == 4

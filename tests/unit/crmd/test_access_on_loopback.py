@@ -1,4 +1,4 @@
-"""Access lists on a real node: what the tools get to read and change for a user."""
+"""ACL enforcement for the command-line tools on a real node."""
 
 import pytest
 
@@ -13,7 +13,7 @@ __all__ = ["node"]
 pytestmark = pytest.mark.slow
 
 
-def test_a_user_reads_and_changes_a_real_cluster_as_far_as_the_lists_go(node: Node) -> None:
+def test_acls_limit_reads_and_writes_on_a_real_node(node: Node) -> None:
     with Client.connect(node.directories) as administrator:
         lists = Request("modify", "acls", xml=LISTS.replace(b'"/cib"', b'"//resources"'))
         administrator.apply((lists, set_property("enable-acl", "true")))

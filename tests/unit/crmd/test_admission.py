@@ -1,4 +1,4 @@
-"""A node that comes up in a part of the cluster without quorum gets nothing there: the others hold it for down."""
+"""A node that starts in a partition without quorum gets no resources, because the majority considers it down."""
 
 from cib.configuration import ClusterOptions, cluster_options
 from cib.document import Document
@@ -29,21 +29,21 @@ def request(*active: str, met_quorum: bool = False, table: bool = True) -> JoinR
     return JoinRequest(Term(1, 1, "n2"), 1, point, here, (), (), None, stopping=False, cold=True, met_quorum=met_quorum)
 
 
-def test_a_node_that_has_been_in_no_quorate_view_waits_where_what_is_there_may_be_moved() -> None:
+def test_node_that_never_had_quorum_is_not_admitted() -> None:
     assert waits_for_quorum(request(), None, FREEZE)
     assert not waits_for_quorum(request(met_quorum=True), None, FREEZE)
 
 
-def test_a_controller_that_was_restarted_where_something_runs_does_not_wait() -> None:
+def test_restarted_controller_with_active_resources_is_admitted() -> None:
     assert not waits_for_quorum(request("db"), None, FREEZE)
 
 
-def test_a_node_that_waited_goes_on_waiting_when_it_tells_nothing_new() -> None:
+def test_waiting_node_is_not_admitted_while_its_state_is_unchanged() -> None:
     assert waits_for_quorum(request(table=False), PENDING, FREEZE)
     assert not waits_for_quorum(request(table=False), None, FREEZE)
 
 
-def test_where_nothing_is_fenced_or_quorum_is_ignored_nobody_waits() -> None:
+def test_all_nodes_are_admitted_if_fencing_is_disabled_or_quorum_is_ignored() -> None:
     assert not waits_for_quorum(request(), None, options("freeze", stonith=False))
     assert not waits_for_quorum(request(), None, options("ignore", stonith=True))
 
@@ -54,7 +54,7 @@ def joins(cluster: Stage, witness: str) -> dict[str, str]:
     return {state.uname: state.join for state in node_states(controller.document)}
 
 
-def test_what_the_others_hold_for_down_gets_nothing_of_the_minority_before_they_meet() -> None:
+def test_minority_starts_nothing_on_a_node_that_the_majority_considers_down() -> None:
     """n5 was fenced by the majority, came up with n2, and ran what n2 had to give; then the majority fenced n2 only."""
     frozen = cib(dummy("a"), stonith=True, options=option("no-quorum-policy", "freeze"))
     cluster = running_cluster("n1", "n2", "n3", "n4", "n5", cib=frozen)

@@ -1,4 +1,4 @@
-"""The examples send what they should, to servers and programs of these tests alone."""
+"""The example alert agents, run against local mock servers and programs."""
 
 import json
 import os
@@ -28,13 +28,13 @@ def run(example: str, recipient: str, event: dict[str, str], **attributes: str) 
 
 
 @pytest.mark.parametrize("example", sorted(path.name for path in EXAMPLES.iterdir()))
-def test_without_a_recipient_it_says_what_is_missing(example: str) -> None:
+def test_missing_recipient_is_reported(example: str) -> None:
     done = run(example, "", FAILED)
     assert done.returncode == 1
     assert "recipient" in done.stdout + done.stderr
 
 
-def test_a_file_gets_a_line_for_what_is_news(tmp_path: Path) -> None:
+def test_file_agent_logs_one_line_per_relevant_event(tmp_path: Path) -> None:
     file = tmp_path / "events"
     node = {"kind": "node", "node": "n2", "desc": "lost", "timestamp": "09:06"}
     for event in (FAILED, *QUIET, node):
@@ -59,7 +59,7 @@ def test_a_mail_has_one_line_for_each_header(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("kind", ["service", "of-a-later-version"])
 @pytest.mark.parametrize("example", ["to-file", "to-mail", "to-webhook"])
-def test_any_other_kind_is_told_by_its_sentence(tmp_path: Path, example: str, kind: str) -> None:
+def test_other_alert_kinds_use_their_description(tmp_path: Path, example: str, kind: str) -> None:
     told, program = tmp_path / "told", tmp_path / "curl"
     program.write_text(f"#!/bin/sh\ncat >{told}\necho 204\n")
     program.chmod(0o755)
@@ -100,7 +100,7 @@ def test_a_webhook_gets_json() -> None:
 
 
 @pytest.mark.skipif(shutil.which("snmptrap") is None, reason="snmptrap is missing (Debian: snmp)")
-def test_a_trap_says_what_happened() -> None:
+def test_snmp_trap_describes_the_event() -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as receiver:
         receiver.bind(("127.0.0.1", 0))
         receiver.settimeout(60)
@@ -115,7 +115,7 @@ def test_a_trap_says_what_happened() -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(shutil.which("snmptrap") is None, reason="snmptrap is missing (Debian: snmp)")
 @pytest.mark.parametrize("is_acknowledged", [True, False])
-def test_an_inform_counts_only_when_it_is_acknowledged(is_acknowledged: bool) -> None:
+def test_snmp_inform_succeeds_only_when_acknowledged(is_acknowledged: bool) -> None:
     def acknowledge() -> None:
         """The same message as a Response instead of an InformRequest. Source: RFC 3416, 4.2.7."""
         inform, sender = receiver.recvfrom(65536)

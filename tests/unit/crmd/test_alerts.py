@@ -1,4 +1,4 @@
-"""Who is told of what, and what a program finds in its environment."""
+"""The events that trigger alerts, and the environment that alert agents receive."""
 
 from datetime import datetime, timedelta, timezone
 from itertools import pairwise
@@ -61,7 +61,7 @@ def welcome(*members: tuple[str, int]) -> FromHeartbeat:
 # who is told
 
 
-def test_an_alert_is_run_for_each_recipient_with_what_that_one_has_of_its_own() -> None:
+def test_alert_runs_once_per_recipient_with_its_settings() -> None:
     told = alerts(
         document(
             f'<alert id="mail" path="/mail">{pairs("meta_attributes", "m", timeout="15s")}'
@@ -77,7 +77,7 @@ def test_an_alert_is_run_for_each_recipient_with_what_that_one_has_of_its_own() 
     assert [each.variables for each in told] == [{"debug": "no", "sender": "x"}, {"debug": "yes", "sender": "x"}, {}]
 
 
-def test_what_is_not_enabled_is_not_run_whatever_its_recipients_say() -> None:
+def test_recipient_cannot_enable_a_disabled_alert() -> None:
     off, on = (pairs("meta_attributes", value, enabled=value) for value in ("false", "true"))
     told = alerts(
         document(
@@ -100,7 +100,7 @@ def test_what_is_not_enabled_is_not_run_whatever_its_recipients_say() -> None:
         ('<select><select_attributes><attribute id="x" name="pingd"/></select_attributes></select>', "attribute"),
     ],
 )
-def test_an_alert_is_told_what_it_selects(select: str, kinds: str) -> None:
+def test_alert_receives_only_selected_events(select: str, kinds: str) -> None:
     (alert,) = alerts(document(f'<alert id="a" path="/a">{select}</alert>'))
     events = {
         kind: AlertEvent(kind, {"attribute_name": "pingd"}) for kind in ("node", "fencing", "resource", "attribute")
@@ -112,7 +112,7 @@ def test_an_alert_is_told_what_it_selects(select: str, kinds: str) -> None:
 # what it finds
 
 
-def test_a_program_finds_the_variables_of_pacemaker_and_its_own() -> None:
+def test_agent_receives_pacemaker_variables_and_its_attributes() -> None:
     debug = pairs("instance_attributes", "i", debug="yes")
     (alert,) = alerts(document(f'<alert id="a" path="/a">{debug}<recipient id="r" value="x"/></alert>'))
     found = variables(alert, node_event("n2", "2", "lost"), 7, AT)
@@ -134,14 +134,14 @@ def test_a_program_finds_the_variables_of_pacemaker_and_its_own() -> None:
         ("%9N", "042500"), ("%%N %z", "%N +0100"), ("", ""), ("%", "%"),
     ],
 )  # fmt: skip
-def test_a_time_is_written_as_date_writes_it(pattern: str, text: str) -> None:
+def test_timestamp_format_matches_the_date_command(pattern: str, text: str) -> None:
     assert timestamp(pattern, AT) == text
 
 
 # what is told
 
 
-def test_an_operation_is_told_with_its_result() -> None:
+def test_resource_alert_includes_the_result() -> None:
     event = resource_event("n1", finished("start", rc=1))
     assert event is not None
     assert event.values == {
@@ -153,13 +153,13 @@ def test_an_operation_is_told_with_its_result() -> None:
     assert (late.values["status"], late.values["desc"], late.values["exec_time"]) == ("2", "Timed Out", "20000")
 
 
-def test_a_probe_is_told_only_when_it_finds_what_was_not_expected() -> None:
+def test_probe_alerts_only_on_an_unexpected_result() -> None:
     assert resource_event("n1", finished(expected=7, rc=7)) is None
     assert resource_event("n1", finished(expected=7, rc=0)) is not None
     assert resource_event("n1", finished("meta-data")) is None
 
 
-def test_a_fencing_is_told_in_a_sentence() -> None:
+def test_fencing_alert_has_a_description() -> None:
     assert fencing_event(record("success")).values == {
         "node": "n2", "task": "reboot", "rc": "0",
         "desc": "Operation reboot of n2 by n1 for crmd@n1: OK (ref=k)",
@@ -183,7 +183,7 @@ class Node:
         ]
 
 
-def test_nodes_are_told_when_they_come_and_go_but_not_those_that_were_there() -> None:
+def test_node_alerts_are_sent_only_for_joins_and_departures() -> None:
     node = Node()
     assert node.see(view(("n1", 1), ("n2", 1))) == []
     assert node.see(view(("n1", 1))) == ["n2 lost"]
@@ -192,27 +192,27 @@ def test_nodes_are_told_when_they_come_and_go_but_not_those_that_were_there() ->
     assert node.see(view(("n1", 1), ("n2", 3))) == ["n2 lost", "n2 member"], "it was restarted meanwhile"
 
 
-def test_a_controller_that_was_restarted_tells_the_first_change_of_the_view_that_it_found() -> None:
+def test_restarted_controller_alerts_on_the_first_membership_change() -> None:
     node = Node()
     assert node.see(welcome(("n1", 1), ("n2", 1))) == []
     assert node.see(view(("n1", 1))) == ["n2 lost"]
 
 
-def test_a_controller_that_is_there_before_the_first_view_tells_nothing_of_it() -> None:
+def test_initial_membership_triggers_no_alert() -> None:
     node = Node()
     assert node.see(welcome()) == []
     assert node.see(None, FencingRecorded(record("success", completed=101))) == []
     assert node.see(view(("n1", 1), ("n2", 1))) == []
 
 
-def test_a_result_that_is_reported_again_is_told_once() -> None:
+def test_duplicate_result_alerts_once() -> None:
     node, failed = Node(), finished(interval_ms=10_000, rc=7)
     assert node.see(FromExecutor(failed)) == ["n1 not running"]
     assert node.see(FromExecutor(failed)) == []
     assert node.see(FromExecutor(finished(interval_ms=10_000, rc=0))) == ["n1 ok"]
 
 
-def test_a_fencing_is_told_once_and_not_by_a_node_that_came_later() -> None:
+def test_fencing_alerts_once_and_not_on_nodes_that_join_later() -> None:
     node = Node()
     node.see(view(("n1", 1)))
     assert node.see(None, FencingRecorded(record("success", "old", completed=99))) == []
@@ -221,14 +221,14 @@ def test_a_fencing_is_told_once_and_not_by_a_node_that_came_later() -> None:
     assert len(node.see(None, FencingRecorded(record("success", "by a person", completed=101)))) == 1
 
 
-def test_a_controller_that_was_restarted_tells_the_fencings_that_end_from_then_on() -> None:
+def test_restarted_controller_alerts_on_fencing_that_completes_later() -> None:
     node = Node()
     node.see(welcome(("n1", 1)))
     assert node.see(None, FencingRecorded(record("success", "old", completed=99))) == []
     assert len(node.see(None, FencingRecorded(record("success", "by a person", completed=101)))) == 1
 
 
-def test_attributes_are_told_where_they_are_written() -> None:
+def test_attribute_alert_is_sent_by_the_writing_node() -> None:
     block = (
         '<node_state id="2" uname="n2"><transient_attributes id="2"><instance_attributes id="status-2">{}'
         "</instance_attributes></transient_attributes></node_state>"

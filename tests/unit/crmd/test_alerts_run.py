@@ -1,4 +1,4 @@
-"""Programs that are told: run beside the controller, a stated number at a time, and ended when they hang."""
+"""Alert agents run in the background, with a concurrency limit and a timeout."""
 
 import asyncio
 import os
@@ -55,26 +55,26 @@ def marked() -> list[int]:
     return found
 
 
-def test_what_it_says_and_how_it_ended_is_known(place: Path) -> None:
+def test_output_and_exit_status_are_captured(place: Path) -> None:
     ended = run(wanted(script(place, '#!/bin/sh\necho "$greeting"; echo why >&2; exit 3\n'), greeting="hello"))
     assert (ended.problem, ended.output) == ("exit code 3", "hello\nwhy\n")
 
 
-def test_a_script_without_its_first_line_is_run_by_the_shell(place: Path) -> None:
+def test_script_without_shebang_is_run_by_the_shell(place: Path) -> None:
     assert run(wanted(script(place, "echo here\n"))).output == "here\n"
 
 
-def test_what_is_no_program_is_a_problem_and_no_defect(place: Path) -> None:
+def test_unusable_agent_is_reported_without_an_internal_error(place: Path) -> None:
     assert "No such file" in run(wanted(str(place / "nothing"))).problem
     assert "Permission denied" in run(wanted(str(place))).problem
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give up rights")
-def test_it_has_not_the_rights_of_root(place: Path) -> None:
+def test_agent_does_not_run_as_root(place: Path) -> None:
     assert run(wanted(script(place, "#!/bin/sh\nid -un\n"))).output.strip() in ("hacluster", "nobody")
 
 
-def test_one_that_hangs_is_ended_with_all_that_it_started(place: Path) -> None:
+def test_hung_agent_is_killed_with_its_children(place: Path) -> None:
     text = "#!/bin/sh\nsetsid sh -c 'sleep 300 & sleep 300' &\nyes | tail -c 100000\n"
     ended = run(wanted(script(place, text), timeout_ms=500))
     assert ended.problem == "timed out after 500 ms and was killed"
@@ -84,7 +84,7 @@ def test_one_that_hangs_is_ended_with_all_that_it_started(place: Path) -> None:
         time.sleep(0.01)
 
 
-def test_what_it_leaves_behind_does_not_hold_it_up(place: Path) -> None:
+def test_background_children_do_not_delay_completion(place: Path) -> None:
     begun = time.monotonic()
     assert run(wanted(script(place, "#!/bin/sh\nsleep 5 &\n"))).problem == ""
     assert time.monotonic() - begun < 4
@@ -125,18 +125,18 @@ def told(place: Path, configured: str, views: int, notes: list, until: int) -> l
 ALERT = '<alert id="a" path="{path}"><recipient id="r" value="{lines}"/></alert>'
 
 
-def test_what_the_controller_saw_last_is_told_after_its_end(place: Path) -> None:
+def test_pending_alerts_are_delivered_after_the_controller_exits(place: Path) -> None:
     assert sorted(told(place, ALERT, 2, [], until=2)) == ["1 member", "2 lost"]
 
 
-def test_what_comes_too_fast_is_left_out_and_the_log_says_so(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_excess_alerts_are_dropped_and_logged(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(dispatcher, "MAX_OPEN", 3)
     notes: list = []
     assert len(told(place, ALERT, 6, notes, until=3)) == 3
     assert [note.event for note in notes if note.level == "warning" and note.event != "alert.user"] == ["alert.dropped"]
 
 
-def test_a_stated_number_runs_at_a_time() -> None:
+def test_concurrency_is_limited() -> None:
     ours, theirs = socket.socketpair()
     lock, now, most = threading.Lock(), 0, 0
 
@@ -162,7 +162,7 @@ def test_a_stated_number_runs_at_a_time() -> None:
     assert most == worker.AT_ONCE
 
 
-def test_a_node_that_stopped_leaves_no_alert_behind(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_alert_agent_outlives_a_node_stop(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "_exit", lambda _code: None)
     monkeypatch.setattr(worker, "EXIT_GRACE_S", 0.0)
     begun = place / "begun"

@@ -1,4 +1,4 @@
-"""What the log says of who did what: one line for each deed, nothing of questions, and no secrets."""
+"""The audit log has one line per change, and omits queries and secrets."""
 
 import asyncio
 
@@ -35,7 +35,7 @@ def told(request: ClientRequest, reply: ClientReply, asker: Requester = ANNA) ->
     return render(note) if note is not None else ""
 
 
-def test_an_asker_is_a_program_a_user_and_a_door() -> None:
+def test_requester_is_described_by_program_user_and_endpoint() -> None:
     assert ANNA.describe("n1") == "crm.1234 (anna on n1)"
     acting = Requester("root", 0, "cibadmin", 7, acts_for="bob")
     assert acting.describe("n1") == "cibadmin.7 (root for bob on n1)"
@@ -69,33 +69,33 @@ REFUSED = "notice: crm.1234 (anna on n1) may not "
         (MOVE, Failed(1, 108, "it exists"), "info: crm.1234 (anna on n1) could not change"),
     ],
 )
-def test_deeds_and_refusals_are_told(request_: ClientRequest, reply: ClientReply, expected: str) -> None:
+def test_changes_and_rejections_are_logged(request_: ClientRequest, reply: ClientReply, expected: str) -> None:
     line = told(request_, reply)
     assert line.startswith(expected)
     assert "user=anna door=crmd.socket uid=1000 pid=1234 program=crm" in line
 
 
-def test_a_change_names_the_version_that_it_made() -> None:
+def test_change_is_logged_with_the_resulting_version() -> None:
     assert told(MOVE, APPLIED).endswith(" version=0.7.0]")
 
 
 @pytest.mark.parametrize("request_", [QueryCib(1), WaitIdle(1, 5), FenceHistory(1), ApplyCib(1, (Request("query"),))])
-def test_questions_are_not(request_: ClientRequest) -> None:
+def test_queries_are_not_logged(request_: ClientRequest) -> None:
     assert told(request_, Done(1)) == told(request_, APPLIED) == ""
 
 
-def test_an_attribute_that_was_so_already_is_not() -> None:
+def test_unchanged_attribute_is_not_logged() -> None:
     assert told(UpdateAttribute(1, "", "data-status", "LATEST", "forever"), Done(1, changed=False)) == ""
 
 
-def test_what_may_take_this_node_down_is_told_before() -> None:
+def test_request_that_may_take_the_node_down_is_logged_in_advance() -> None:
     note = begun(Fence(1, "n1", "off"), summarise(Fence(1, "n1", "off")), ANNA, "n1")
     assert note is not None
     assert note.text == "crm.1234 (anna on n1) asks to fence n1 (off)"
     assert begun(MOVE, summarise(MOVE), ANNA, "n1") is None
 
 
-def test_a_patch_is_told_by_what_it_changes() -> None:
+def test_patch_is_logged_with_its_changes() -> None:
     """As the shell writes a move."""
     patch = (
         b'<diff format="2"><version/><change operation="modify" path="/cib"><change-list/></change>'
@@ -108,7 +108,7 @@ def test_a_patch_is_told_by_what_it_changes() -> None:
     )
 
 
-def test_secrets_are_not_told() -> None:
+def test_secrets_are_not_logged() -> None:
     value = b'<nvpair id="a-ia-password" name="password" value="hunter2"/>'
     changes = (
         Request("modify", "resources", xml=value),
@@ -122,7 +122,7 @@ def test_secrets_are_not_told() -> None:
     assert "hunter2" not in line + told(UpdateAttribute(1, "n1", "db-password", "hunter2", "forever"), Done(1))
 
 
-def test_nobody_writes_lines_of_his_own_into_the_log() -> None:
+def test_log_injection_is_prevented() -> None:
     forged = UpdateAttribute(1, "n1", "x\ncritical: all is lost", "\x1b[2J", "forever")
     line = told(forged, Done(1))
     assert "\\ncritical" in line
@@ -131,7 +131,7 @@ def test_nobody_writes_lines_of_his_own_into_the_log() -> None:
     assert program_name('x" user=root\n\x01') == "x__user_root__", "nor characters that XML has not"
 
 
-def test_of_a_flood_the_first_lines_are_told_and_then_numbers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_is_rate_limited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rate_limit, "PAUSE_S", 0.05)
     seen: list[Note] = []
 

@@ -1,4 +1,4 @@
-"""A node that was stopped and is started again stays, whatever the others still have of its last life."""
+"""A node that restarts after a clean shutdown is not affected by its previous shutdown request."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from tests.unit.crmd.stack import everything_runs_once, three
 
 
 @pytest.mark.parametrize("together_ms", range(12))
-def test_a_wish_to_leave_ends_with_the_life_that_had_it(together_ms: int) -> None:
+def test_shutdown_request_expires_with_its_incarnation(together_ms: int) -> None:
     """Two of three stop at once, so that the last one has no quorum to forget them in; another view comes while the
     first of them is being let in."""
     cluster = three()

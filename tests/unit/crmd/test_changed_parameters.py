@@ -1,4 +1,4 @@
-"""A resource's parameters change: what the history says of those it runs with decides on a restart or a reload."""
+"""The digests in the operation history determine whether a parameter change causes a restart or a reload."""
 
 import subprocess
 from pathlib import Path
@@ -52,7 +52,7 @@ def change(cluster: Stage, **values: str) -> list[str]:
     return [" ".join(line[line.index("agent") + 1 :]) for line in words]
 
 
-def test_a_reloadable_parameter_is_taken_over_by_a_reload_and_the_monitor_goes_on_with_it() -> None:
+def test_reloadable_parameter_causes_a_reload_and_reaches_the_monitor() -> None:
     cluster = running(TRAITS)
     assert change(cluster, **{**VALUES, "level": "2"}) == ["reload-agent a 0"]
     node = cluster.where("a")[0]
@@ -61,7 +61,7 @@ def test_a_reloadable_parameter_is_taken_over_by_a_reload_and_the_monitor_goes_o
     assert [each.operation.parameters["level"] for each in table.resources[0].recurring] == ["2"]
 
 
-def test_each_further_change_is_noticed_as_well() -> None:
+def test_successive_changes_are_detected() -> None:
     cluster = running(TRAITS)
     for level in ("2", "3", "1"):
         assert change(cluster, **{**VALUES, "level": level}) == ["reload-agent a 0"]
@@ -69,17 +69,17 @@ def test_each_further_change_is_noticed_as_well() -> None:
     assert change(cluster, **{**VALUES, "level": "5", "config": "/etc/b.conf"}) == ["reload-agent a 0"]
 
 
-def test_any_other_parameter_needs_a_restart() -> None:
+def test_non_reloadable_parameter_causes_a_restart() -> None:
     cluster = running(TRAITS)
     assert change(cluster, **{**VALUES, "passwd": "another"}) == ["stop a 0", "start a 0"]
 
 
 @pytest.mark.parametrize("traits", [None, AgentTraits(None, ("passwd",))])
-def test_an_agent_that_can_not_reload_is_restarted(traits: AgentTraits | None) -> None:
+def test_resource_is_restarted_if_its_agent_cannot_reload(traits: AgentTraits | None) -> None:
     assert change(running(traits), **{**VALUES, "level": "2"}) == ["stop a 0", "start a 0"]
 
 
-def test_a_reload_that_fails_counts_as_a_failed_start_and_the_resource_goes_elsewhere() -> None:
+def test_failed_reload_is_a_failed_start_and_causes_failover() -> None:
     cluster = running(TRAITS)
     node = cluster.where("a")[0]
     cluster.results[node, "a", "reload-agent"] = (1, 10)
@@ -108,7 +108,7 @@ def recorded(
     return dict(world.document.root.xpath("//lrm_rsc_op")[0].attrib)
 
 
-def test_a_start_is_recorded_with_the_digests_of_all_of_the_restarting_and_of_the_public_parameters() -> None:
+def test_start_records_full_restart_and_secure_digests() -> None:
     entry = recorded(TRAITS)
     assert entry["op-digest"] == digest_parameters(VALUES)
     assert entry["op-force-restart"] == "  passwd config  "
@@ -117,7 +117,7 @@ def test_a_start_is_recorded_with_the_digests_of_all_of_the_restarting_and_of_th
     assert entry["op-secure-digest"] == digest_parameters({"config": "/etc/a.conf", "level": "1"})
 
 
-def test_a_recurring_operation_says_nothing_of_restarts_and_hashes_its_time_limit() -> None:
+def test_recurring_operation_hashes_its_timeout_and_has_no_restart_digest() -> None:
     entry = recorded(TRAITS, "monitor", 10_000)
     assert "op-restart-digest" not in entry
     assert "op-force-restart" not in entry
@@ -125,7 +125,7 @@ def test_a_recurring_operation_says_nothing_of_restarts_and_hashes_its_time_limi
     assert entry["op-secure-digest"] == digest_parameters(public)
 
 
-def test_an_agent_whose_parameters_are_all_reloadable_has_an_empty_list_and_the_digest_of_nothing() -> None:
+def test_fully_reloadable_agent_has_an_empty_restart_list() -> None:
     entry = recorded(AgentTraits((), ()))
     assert entry["op-force-restart"] == ""
     # the digest of no parameters at all, as every Pacemaker writes it
@@ -142,7 +142,7 @@ def test_a_parameter_that_is_not_set_is_listed_and_not_hashed() -> None:
 @pytest.mark.parametrize(
     ("status", "operation"), [(OperationStatus.DONE, "start"), (OperationStatus.TIMEOUT, "monitor")]
 )
-def test_a_reload_is_recorded_as_the_start_in_whose_place_it_stands(status: OperationStatus, operation: str) -> None:
+def test_reload_is_recorded_as_a_start(status: OperationStatus, operation: str) -> None:
     entry = recorded(TRAITS, "reload-agent", status=status)
     assert (entry["operation"], entry["operation_key"]) == (operation, f"a_{operation}_0")
 
@@ -151,7 +151,7 @@ def test_a_reload_is_recorded_as_the_start_in_whose_place_it_stands(status: Oper
 @pytest.mark.parametrize(
     ("name", "value", "outcome"), [("", "", ""), ("level", "2", "Reload"), ("config", "/etc/b.conf", "Restart")]
 )
-def test_pacemaker_reads_the_record_as_it_is_meant(tmp_path: Path, name: str, value: str, outcome: str) -> None:
+def test_pacemaker_interprets_the_digests_correctly(tmp_path: Path, name: str, value: str, outcome: str) -> None:
     controller = running(TRAITS)
     member = controller.controller(controller.acting_dc())
     document = Document.from_bytes(member.document.to_bytes())
@@ -171,7 +171,7 @@ def test_pacemaker_reads_the_record_as_it_is_meant(tmp_path: Path, name: str, va
 
 
 @pytest.mark.parametrize("code", [2, 4, 5, 6])
-def test_a_corrected_parameter_brings_a_resource_back_whatever_its_agent_had_said(code: int) -> None:
+def test_corrected_parameter_recovers_a_resource_after_any_exit_code(code: int) -> None:
     """These codes keep it off a node, or off all, as long as the failure is on record."""
     cluster = Stage("n1", "n2", cib=cib(primitive(**VALUES)))
     for name in cluster.names:

@@ -1,7 +1,7 @@
-"""Random faults: no resource is ever active twice, and when the faults end everything runs and all agree.
+"""Under random faults no resource is active twice, and the cluster converges afterwards.
 
-Each seed is a cluster of 2, 3 or 5 nodes with fencing, a minute of faults (power cuts, killed and stopped controllers,
-partitions, lost views, dead processes, failing agents and fencing, changes by people), then healing.
+Each seed runs a cluster of 2, 3 or 5 nodes with fencing through a minute of faults: power loss, killed and paused
+controllers, partitions, lost membership, dead processes, failing agents, failed fencing and configuration changes.
 """
 
 import random

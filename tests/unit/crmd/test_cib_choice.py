@@ -1,4 +1,4 @@
-"""Whose CIB holds when members meet: the history decides, and of equals one that has a status."""
+"""Choosing the CIB when members join: the newest wins, and a CIB with a status section breaks ties."""
 
 import pytest
 
@@ -19,26 +19,26 @@ def member(name: str, epoch: int, stamp: int, *, cold: bool = False, updates: in
     return JoinMember(Member(name, 1), JoinPhase.REQUESTED, Milliseconds(0), request)
 
 
-def test_the_later_history_wins_whoever_has_it() -> None:
+def test_newest_cib_wins_on_any_node() -> None:
     assert chosen_member([member("n1", 4, 1), member("n2", 5, 2, cold=True)], "n1").member.name == "n2"
 
 
-def test_of_equals_our_own_stays() -> None:
+def test_local_cib_wins_a_tie() -> None:
     assert chosen_member([member("n1", 5, 1), member("n2", 5, 1)], "n2").member.name == "n2"
 
 
 @pytest.mark.parametrize("stamp", [1, 2])
-def test_of_the_same_configuration_a_running_controllers_is_taken_whatever_the_stamps(stamp: int) -> None:
+def test_running_controller_wins_among_identical_configurations(stamp: int) -> None:
     """A DC that died before it had begun left its stamp on disk, and a document of the same version without status."""
     cold, running = member("n1", 5, stamp, cold=True), member("n3", 5, 1)
     assert chosen_member([cold, running], "n1").member.name == "n3"
 
 
-def test_another_configuration_of_the_same_version_is_not_the_same() -> None:
+def test_different_configurations_with_equal_versions_are_distinguished() -> None:
     cold, running = member("n1", 5, 2, cold=True, digest="x"), member("n3", 5, 1, digest="y")
     assert chosen_member([cold, running], "n1").member.name == "n1"
 
 
-def test_of_several_running_controllers_with_the_same_configuration_the_one_with_the_newest_status_is_taken() -> None:
+def test_newest_status_wins_among_identical_configurations() -> None:
     members = [member("n1", 5, 2, cold=True), member("n2", 5, 1, updates=7), member("n3", 5, 1, updates=9)]
     assert chosen_member(members, "n1").member.name == "n3"

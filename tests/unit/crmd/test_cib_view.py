@@ -1,4 +1,4 @@
-"""What the controller reads from the CIB, and what its writes make of it."""
+"""How the controller reads and updates node states, operation history and attributes in the CIB."""
 
 from cib.document import Document
 from cib.operations import apply_requests
@@ -39,7 +39,7 @@ def result(call_id: int, action: str = "start", code: int = 0, interval_ms: int 
     return Finished(0, call_id, operation, None, code, OperationStatus.DONE, "", "", changed, changed, 1, 0)
 
 
-def test_a_member_is_written_with_the_time_since_when_and_keeps_it() -> None:
+def test_membership_timestamp_is_recorded_and_preserved() -> None:
     world = held("n1")
     world.write(world.view.member_joined("n1"))
     world.view.wall += 100
@@ -49,7 +49,7 @@ def test_a_member_is_written_with_the_time_since_when_and_keeps_it() -> None:
     assert (row.in_ccm, row.online, row.expected_member) == (1_700_000_000, 1_700_000_000, True)
 
 
-def test_a_lost_node_stays_expected_and_one_that_said_goodbye_does_not() -> None:
+def test_node_stays_expected_when_lost_but_not_after_a_clean_leave() -> None:
     world = held("n1", "n2")
     for name, clean in (("n1", False), ("n2", True)):
         world.write(world.view.member_joined(name))
@@ -71,7 +71,7 @@ def test_a_fenced_node_has_no_history_and_no_attributes() -> None:
     assert not world.view.node_rows()["n1"].expected_member
 
 
-def test_a_count_begins_with_one_and_grows() -> None:
+def test_counter_starts_at_one_and_increments() -> None:
     world = held("n1")
     for _ in range(2):
         world.write(world.view.set_transient("n1", "fail-count-a#start_0", "value++"))
@@ -97,7 +97,7 @@ def test_a_recurring_result_is_known_only_when_exactly_it_is_recorded() -> None:
     assert not world.view.is_recorded("n1", result(7, "monitor", 7, 10_000, changed=9))
 
 
-def test_a_history_is_replaced_by_what_the_executor_has() -> None:
+def test_history_is_replaced_by_the_executor_state() -> None:
     world = held("n1")
     world.write(world.view.record_result("n1", result(40)))
     told = (result(1, "monitor", 7), result(2, "start"), result(3, "notify"))
@@ -110,7 +110,7 @@ def test_a_history_is_replaced_by_what_the_executor_has() -> None:
     ]
 
 
-def test_a_resource_whose_state_the_executor_does_not_know_has_no_history_so_that_it_is_probed() -> None:
+def test_resource_in_unknown_state_has_no_history_and_is_probed() -> None:
     world = held("n1")
     world.write(world.view.record_result("n1", result(1, "monitor", 7)))
     state = ResourceState("a", AGENT, (result(1, "monitor", 7),), (), (), unknown=True)
@@ -129,14 +129,14 @@ def test_node_states_of_older_feature_sets_are_read_too() -> None:
     assert [(row.uname, row.in_ccm, row.crmd) for row in node_states(document)] == [("n1", 1, 1), ("n2", 0, 0)]
 
 
-def test_an_id_that_differs_from_the_name_is_used_for_all_that_is_written() -> None:
+def test_writes_use_the_node_id_if_it_differs_from_the_name() -> None:
     world = Held(cib(dummy("a")).replace("<nodes>", '<nodes><node id="17" uname="n1"/>'))
     world.write(world.view.set_transient("n1", "x", "1"))
 
     assert transient_attributes(world.document, "17") == {"x": "1"}
 
 
-def test_only_nodes_that_are_missing_are_entered() -> None:
+def test_only_missing_nodes_are_added() -> None:
     world = held("n1")
     world.view.voters = ("n1", "n2")
     world.write(world.view.missing_nodes())
@@ -154,7 +154,7 @@ def test_a_permanent_attribute_goes_into_the_configuration_and_is_deleted_there(
     assert b"standby" not in world.document.to_bytes()
 
 
-def test_a_permanent_attribute_is_changed_in_the_set_where_another_program_put_it() -> None:
+def test_permanent_attribute_is_updated_in_its_existing_set() -> None:
     theirs = (
         '<nodes><node id="1" uname="n1"><instance_attributes id="num-1-set"><nvpair id="theirs" name="maintenance" '
         'value="true"/></instance_attributes></node>'
@@ -166,7 +166,7 @@ def test_a_permanent_attribute_is_changed_in_the_set_where_another_program_put_i
     assert written.count(b"maintenance") == 1
 
 
-def test_a_message_survives_the_wire_and_garbage_is_a_typed_error() -> None:
+def test_message_round_trips_and_garbage_raises_a_typed_error() -> None:
     vote = Vote(1, 2, 3, True, 4, 5)
     assert decode(encode(vote)) == vote
 

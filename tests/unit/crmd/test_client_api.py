@@ -1,4 +1,4 @@
-"""Tools and the controller's socket: real clients against the real server, with a controller that is a few lines."""
+"""The controller's client socket, tested with real clients, the real server and a fake controller."""
 
 import asyncio
 import os
@@ -120,7 +120,7 @@ def node(tmp_path: Path) -> Node:
     return it
 
 
-def test_what_the_node_has_is_answered_without_the_controller(node: Node) -> None:
+def test_local_queries_bypass_the_controller(node: Node) -> None:
     def body() -> None:
         with Client.connect(node.directories) as client:
             assert client.query() == b"<cib/>"
@@ -132,7 +132,7 @@ def test_what_the_node_has_is_answered_without_the_controller(node: Node) -> Non
     assert node.asked == []
 
 
-def test_an_error_of_the_cib_reaches_the_tool_with_its_exit_code(node: Node) -> None:
+def test_cib_error_reaches_the_client_with_its_exit_code(node: Node) -> None:
     def body() -> None:
         with Client.connect(node.directories) as client, pytest.raises(ClientError, match="nothing matches") as caught:
             client.query("//nothing")
@@ -141,7 +141,7 @@ def test_an_error_of_the_cib_reaches_the_tool_with_its_exit_code(node: Node) -> 
     node.run(body)
 
 
-def test_changes_go_to_the_controller_and_come_back_with_the_version(node: Node) -> None:
+def test_write_reaches_the_controller_and_returns_the_version(node: Node) -> None:
     def body() -> None:
         with Client.connect(node.directories) as client:
             assert client.apply([Request("create", "resources", xml=b"<primitive/>")]).version == (0, 6, 0)
@@ -154,14 +154,14 @@ def test_changes_go_to_the_controller_and_come_back_with_the_version(node: Node)
     assert node.programs == {program_at(os.getpid())}
 
 
-def test_a_program_is_known_by_its_script() -> None:
+def test_client_is_named_after_its_script() -> None:
     assert program_of(["/opt/x/bin/python3", "-I", "/opt/x/bin/crm", "status"]) == "crm"
     assert program_of(["python", "-m", "lab.demo"]) == "lab.demo"
     assert program_of(["/usr/bin/some-tool", "argument"]) == "some-tool"
     assert program_of([""]) == "tool"
 
 
-def test_a_watch_starts_with_everything_and_goes_on_with_changes(node: Node) -> None:
+def test_watch_sends_a_snapshot_and_then_changes(node: Node) -> None:
     loop_calls: list[Callable[[], None]] = [
         lambda: node.api.patched(lambda: b"<diff/>", (0, 5, 2)),
         lambda: node.api.replaced(),
@@ -187,7 +187,7 @@ def test_a_watch_starts_with_everything_and_goes_on_with_changes(node: Node) -> 
     ]
 
 
-def test_a_watcher_that_does_not_read_costs_little_and_delays_nobody(node: Node) -> None:
+def test_stalled_watcher_is_bounded_and_delays_no_other_client(node: Node) -> None:
     """It misses patches and gets the document as it is when it reads again; others see every change at once."""
     patch = bytes(1024 * 1024)
     changes = 60
@@ -221,7 +221,7 @@ def test_a_watcher_that_does_not_read_costs_little_and_delays_nobody(node: Node)
     assert patches[-1] == CibChanged(7, b"", (0, 5, 1)), "what it missed is replaced by the whole"
 
 
-def test_a_blocking_watch_ends_with_an_error_when_the_controller_goes(node: Node) -> None:
+def test_blocking_watch_fails_when_the_controller_exits(node: Node) -> None:
     watched: Iterator[WatchEvent] | None = None
 
     def body() -> Iterator[WatchEvent]:
@@ -235,7 +235,7 @@ def test_a_blocking_watch_ends_with_an_error_when_the_controller_goes(node: Node
         next(watched)
 
 
-def test_a_daemon_that_ends_while_tools_are_connected_finds_no_defect_in_that(node: Node) -> None:
+def test_shutdown_with_connected_clients_is_not_an_internal_error(node: Node) -> None:
     errors: list[dict[str, object]] = []
 
     async def live() -> Client:
@@ -250,14 +250,14 @@ def test_a_daemon_that_ends_while_tools_are_connected_finds_no_defect_in_that(no
         assert errors == []
 
 
-def test_without_a_controller_the_tool_says_what_to_do_and_ends_with_102(tmp_path: Path) -> None:
+def test_client_without_a_controller_prints_advice_and_exits_with_102(tmp_path: Path) -> None:
     nowhere = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     with pytest.raises(NotConnected, match="is it started") as caught:
         Client.connect(nowhere)
     assert caught.value.rc == 102
 
 
-def test_while_the_node_starts_the_tool_says_what_waits_for_it(tmp_path: Path) -> None:
+def test_client_suggests_wait_for_startup_while_the_node_starts(tmp_path: Path) -> None:
     here = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     with socket.socket(socket.AF_UNIX) as heartbeat:
         heartbeat.bind(str(here.heartbeat_socket))
@@ -266,7 +266,7 @@ def test_while_the_node_starts_the_tool_says_what_waits_for_it(tmp_path: Path) -
             Client.connect(here)
 
 
-def test_before_the_controller_knows_its_state_it_says_so(tmp_path: Path) -> None:
+def test_controller_reports_that_its_state_is_not_yet_known(tmp_path: Path) -> None:
     starting = Node(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
 
     def body() -> None:
@@ -288,9 +288,7 @@ def test_before_the_controller_knows_its_state_it_says_so(tmp_path: Path) -> Non
         (msgpack.encode([1, 2, 3]), 0),
     ],
 )
-def test_a_frame_that_is_no_request_is_refused_and_the_connection_goes_on(
-    node: Node, frame: bytes, number: int
-) -> None:
+def test_invalid_frame_is_rejected_and_the_connection_stays_open(node: Node, frame: bytes, number: int) -> None:
     def body() -> None:
         with closing(BlockingConnection(node.directories.crmd_socket, 5)) as connection:
             connection.send(frame)
@@ -303,7 +301,7 @@ def test_a_frame_that_is_no_request_is_refused_and_the_connection_goes_on(
     node.run(body)
 
 
-def test_one_connection_may_not_pile_up_requests_without_end(node: Node) -> None:
+def test_pending_requests_per_connection_are_limited(node: Node) -> None:
     def body() -> None:
         with closing(BlockingConnection(node.directories.crmd_socket, 5)) as connection:
             for number in range(MAX_OUTSTANDING + 1):
@@ -316,7 +314,7 @@ def test_one_connection_may_not_pile_up_requests_without_end(node: Node) -> None
     assert len(node.asked) == MAX_OUTSTANDING
 
 
-def test_a_defect_ends_the_connection_that_caused_it_and_no_other(node: Node) -> None:
+def test_internal_error_closes_only_the_affected_connection(node: Node) -> None:
     def body() -> None:
         with Client.connect(node.directories) as other, Client.connect(node.directories) as client:
             with pytest.raises(NotConnected, match="closed the connection"):
@@ -338,7 +336,7 @@ def as_alice(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("as_alice")
-def test_who_is_limited_reads_a_part_and_cannot_act_for_another(node: Node) -> None:
+def test_restricted_user_reads_a_filtered_cib_and_cannot_impersonate(node: Node) -> None:
     node.replica.limited = {"alice:staff"}
 
     def body() -> None:
@@ -369,7 +367,9 @@ def test_root_can_act_for_another_user(node: Node) -> None:
 
 
 @pytest.mark.usefixtures("as_alice")
-def test_who_is_limited_gets_the_readable_part_in_place_of_patches(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_restricted_watcher_gets_the_filtered_cib_instead_of_patches(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("crmd.serving.subscription.PART_PAUSE_S", 0.01)
     node.replica.limited = {"alice:staff"}
 
@@ -398,7 +398,7 @@ def test_who_is_limited_gets_the_readable_part_in_place_of_patches(node: Node, m
     ]
 
 
-def test_who_may_not_read_and_asks_again_and_again_costs_one_line(node: Node) -> None:
+def test_repeated_denied_reads_are_logged_once(node: Node) -> None:
     def body() -> None:
         for _ in range(10):
             with Client.connect(node.directories, user="blind-user") as client, pytest.raises(ClientError):
@@ -408,7 +408,7 @@ def test_who_may_not_read_and_asks_again_and_again_costs_one_line(node: Node) ->
     assert ["may not read" in note.text for note in node.notes] == [True]
 
 
-def test_a_watch_by_who_may_read_nothing_ends_with_the_reason(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_without_read_access_fails_with_the_reason(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     async def nobody(_: int, *, trusted: bool) -> tuple[str, str]:
         return "blind-user", "blind-user"
 

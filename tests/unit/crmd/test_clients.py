@@ -1,4 +1,4 @@
-"""What tools ask of a controller is answered to them and to nobody else."""
+"""The controller routes each reply only to the client that sent the request."""
 
 import pytest
 
@@ -55,14 +55,14 @@ class Tools:
         return take(self.outbox)
 
 
-def test_the_dcs_answer_comes_back_to_the_tool_that_asked() -> None:
+def test_dc_reply_reaches_the_requesting_client() -> None:
     tools = Tools(incarnation=1000)
     first = tools.pass_on(7, Fence(1, "n2", "off"))
     tools.pass_on(8, WaitIdle(2, 1000))
     assert tools.answered(first, "fenced") == [ToClient(7, Done(1, "fenced"))]
 
 
-def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_successor() -> None:
+def test_dc_reply_to_a_previous_controller_is_discarded() -> None:
     """Both requests are the first of their controller; the second tool would be told that its node was fenced."""
     before = Tools(incarnation=1000).pass_on(7, Fence(1, "n2", "off"))
     tools = Tools(incarnation=1200)
@@ -71,7 +71,7 @@ def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_succ
 
 
 @pytest.mark.parametrize(("all_know", "effects"), [(True, [TellDc, ToClient]), (False, [ToolWrite])])
-def test_a_change_waits_at_the_dc_only_where_every_dc_could_do_that(all_know: bool, effects: list[type]) -> None:
+def test_change_is_delayed_at_the_dc_only_if_all_members_support_it(all_know: bool, effects: list[type]) -> None:
     tools = Tools(incarnation=1000, all_know=all_know)
     request = UpdateAttribute(1, "", "pingd", "100", "reboot", dampen_ms=5000)
     tools.clients.submit(ClientAsked(7, request, "root", "attrd_updater"), NOW)

@@ -1,4 +1,4 @@
-"""What a cluster of controllers does: joins, recoveries, fencing, crashes of daemons, leaving."""
+"""Joins, recovery, fencing, daemon crashes and shutdown in a simulated cluster of controllers."""
 
 import pytest
 from msgspec import structs
@@ -41,7 +41,7 @@ def test_all_replicas_have_the_same_document_when_the_cluster_is_idle() -> None:
     assert len(digests) == 1
 
 
-def test_a_node_that_starts_alone_enters_the_nodes_and_runs_everything() -> None:
+def test_lone_node_adds_node_entries_and_starts_all_resources() -> None:
     cluster = Stage("n1", "n2", cib=cib(*STACK))
     cluster.boot("n1")
     cluster.install("n1")
@@ -50,7 +50,7 @@ def test_a_node_that_starts_alone_enters_the_nodes_and_runs_everything() -> None
     everything_runs_once(cluster)
 
 
-def test_without_fencing_a_dead_node_is_recovered_within_milliseconds_of_the_view() -> None:
+def test_failover_without_fencing_immediately_follows_the_membership_change() -> None:
     cluster = two()
     victim = cluster.where("b")[0]
     cluster.crash_and_view(victim, detect_ms=1000)
@@ -64,7 +64,7 @@ def test_without_fencing_a_dead_node_is_recovered_within_milliseconds_of_the_vie
     assert cluster.fence_log == []
 
 
-def test_with_fencing_nothing_of_a_dead_node_is_recovered_before_it_is_fenced() -> None:
+def test_failover_waits_for_fencing() -> None:
     cluster = two(stonith=True)
     victim = cluster.where("b")[0]
     cluster.fence_ms = 2000
@@ -78,7 +78,7 @@ def test_with_fencing_nothing_of_a_dead_node_is_recovered_before_it_is_fenced() 
     assert [target for _, target in cluster.fence_log] == [victim]
 
 
-def test_what_must_be_fenced_is_told_until_it_was_fenced() -> None:
+def test_pending_fencing_is_reported_until_it_completes() -> None:
     cluster = two(stonith=True)
     victim = cluster.where("b")[0]
     survivor = "n2" if victim == "n1" else "n1"
@@ -94,7 +94,7 @@ def test_what_must_be_fenced_is_told_until_it_was_fenced() -> None:
     assert not told()
 
 
-def test_the_history_of_fencing_says_why_the_cluster_wanted_it() -> None:
+def test_fencing_history_includes_the_reason() -> None:
     cluster = two(stonith=True)
     victim = cluster.where("b")[0]
     survivor = "n2" if victim == "n1" else "n1"
@@ -107,7 +107,7 @@ def test_the_history_of_fencing_says_why_the_cluster_wanted_it() -> None:
     assert [record.why for record in records.records] == ["peer is no longer part of the cluster"]
 
 
-def test_while_fencing_fails_nothing_is_recovered_and_it_is_tried_again() -> None:
+def test_failed_fencing_blocks_recovery_and_is_retried() -> None:
     cluster = two(stonith=True)
     victim = cluster.where("b")[0]
     cluster.fence_ok = False
@@ -122,7 +122,7 @@ def test_while_fencing_fails_nothing_is_recovered_and_it_is_tried_again() -> Non
     everything_runs_once(cluster)
 
 
-def test_a_fencing_that_was_given_up_is_told_and_tried_again_after_the_recheck_interval() -> None:
+def test_abandoned_fencing_is_reported_and_retried_after_the_recheck_interval() -> None:
     cluster = two(stonith=True)
     victim = cluster.where("b")[0]
     survivor = "n2" if victim == "n1" else "n1"
@@ -144,7 +144,7 @@ def test_a_fencing_that_was_given_up_is_told_and_tried_again_after_the_recheck_i
     assert not any("must be fenced" in text for text in cluster.state(survivor).advice)
 
 
-def test_a_node_that_returns_joins_and_nothing_is_restarted_for_it() -> None:
+def test_rejoining_node_causes_no_restart() -> None:
     cluster = two()
     victim = cluster.where("b")[0]
     cluster.crash_and_view(victim)
@@ -170,7 +170,7 @@ def test_the_dc_dies_and_another_takes_over() -> None:
     everything_runs_once(cluster)
 
 
-def test_a_node_whose_clock_is_not_the_dcs_says_so_and_when_they_agree_again() -> None:
+def test_clock_skew_from_the_dc_and_its_end_are_logged() -> None:
     cluster = two()
     cluster.set_clock("n2", ahead_ms=90_000)
     cluster.run(6_000)
@@ -196,7 +196,7 @@ def test_a_dead_process_is_found_by_its_monitor_counted_and_recovered() -> None:
     assert int(attributes["last-failure-a#monitor_10000"]) > 1_700_000_000
 
 
-def test_a_start_that_fails_counts_as_infinity_and_the_resource_goes_elsewhere() -> None:
+def test_failed_start_sets_fail_count_to_infinity_and_causes_failover() -> None:
     cluster = Stage("n1", "n2", cib=cib(dummy("a")))
     cluster.results["n1", "a", "start"] = (1, 20)
     cluster.boot(*cluster.names)
@@ -218,7 +218,7 @@ def test_a_stop_that_fails_gets_the_node_fenced() -> None:
     everything_runs_once(cluster)
 
 
-def test_standby_moves_resources_away_and_online_takes_the_node_back() -> None:
+def test_standby_moves_resources_away_and_online_reverts_it() -> None:
     cluster = two()
     node = cluster.where("b")[0]
     other = "n2" if node == "n1" else "n1"
@@ -254,7 +254,7 @@ def test_the_configuration_can_be_changed_after_a_node_was_lost_and_came_back() 
     assert [reply for _, _, reply in cluster.answers if isinstance(reply, CibApplied)]
 
 
-def test_a_change_in_mid_transition_aborts_it_and_what_is_in_flight_is_awaited() -> None:
+def test_change_aborts_the_transition_and_in_flight_actions_are_awaited() -> None:
     cluster = Stage("n1", "n2", cib=cib(*STACK))
     for node in cluster.names:
         cluster.results[node, "b", "start"] = (-1, 2000)
@@ -300,7 +300,7 @@ def test_a_node_that_is_stopped_without_a_dc_stops_its_resources_itself() -> Non
     assert any("n2 leaves; active []" in line for line in cluster.trace)
 
 
-def test_a_node_without_a_vote_leaves_without_waiting_for_an_order_that_never_comes() -> None:
+def test_non_voting_node_leaves_without_waiting_for_the_dc() -> None:
     cluster = Stage("n1", "n2", "n3", cib=cib(*STACK))
     cluster.voters = cluster.names[:2]
     cluster.boot(*cluster.names)
@@ -312,7 +312,7 @@ def test_a_node_without_a_vote_leaves_without_waiting_for_an_order_that_never_co
     assert any("n3 leaves; active []" in line for line in cluster.trace)
 
 
-def test_a_node_outside_any_view_stops_what_it_runs_the_last_started_first() -> None:
+def test_node_without_membership_stops_resources_in_reverse_start_order() -> None:
     cluster = running_cluster("n1", cib=cib(*STACK))
     mark = len(cluster.trace)
     cluster.lose_view("n1")
@@ -324,7 +324,7 @@ def test_a_node_outside_any_view_stops_what_it_runs_the_last_started_first() -> 
     assert all(cluster.where(resource) == [] for resource in ("a", "b", "c"))
 
 
-def test_with_fencing_a_view_that_comes_back_soon_saves_the_restart() -> None:
+def test_brief_membership_loss_with_fencing_causes_no_restart() -> None:
     cluster = running_cluster("n1", cib=cib(*STACK, stonith=True))
     cluster.lose_view("n1")
     cluster.run(300)
@@ -334,7 +334,7 @@ def test_with_fencing_a_view_that_comes_back_soon_saves_the_restart() -> None:
     assert [cluster.started(resource) for resource in ("a", "b", "c")] == [1, 1, 1]
 
 
-def test_what_a_node_stopped_by_itself_counts_as_stopped_when_it_is_back() -> None:
+def test_local_stops_are_recorded_when_the_node_rejoins() -> None:
     cluster = running_cluster("n1", cib=cib(*STACK))
     cluster.lose_view("n1")
     cluster.run(1000)
@@ -345,7 +345,7 @@ def test_what_a_node_stopped_by_itself_counts_as_stopped_when_it_is_back() -> No
     everything_runs_once(cluster)
 
 
-def test_a_stop_that_fails_outside_any_view_asks_for_a_reset() -> None:
+def test_failed_stop_without_membership_requests_a_reset() -> None:
     cluster = running_cluster("n1", cib=cib(dummy("a")))
     cluster.results["n1", "a", "stop"] = (1, 20)
     cluster.lose_view("n1")
@@ -419,13 +419,13 @@ def with_stop_grace(*members: str, resources=STACK) -> Stage:
 
 
 @pytest.mark.parametrize(("members", "waits"), [(("n1", "n2"), True), (("n1", "n2", "n3"), False)])
-def test_a_missing_node_that_was_never_seen_has_stop_grace_too(members, waits) -> None:
+def test_stop_grace_applies_to_unseen_nodes(members, waits) -> None:
     cluster = with_stop_grace(*members)
     assert (cluster.run_until(lambda: bool(cluster.where("b"))) >= 5000) == waits
 
 
 @pytest.mark.parametrize("waits_for", ["emptying", "stop-grace"])
-def test_a_node_without_quorum_stops_at_once_and_holds_back_only_its_starts(waits_for, monkeypatch) -> None:
+def test_node_without_quorum_delays_starts_but_not_stops(waits_for, monkeypatch) -> None:
     free = '<meta_attributes id="m"><nvpair id="r" name="requires" value="nothing"/></meta_attributes>'
     cluster = with_stop_grace("n1", "n2", "n3", resources=(dummy("a"), dummy("free", meta=free)))
     monkeypatch.setattr(cluster.invariants.orders, "_has_quorum", lambda *_: None)  # it knows no requires=nothing
@@ -446,7 +446,7 @@ def test_a_node_without_quorum_stops_at_once_and_holds_back_only_its_starts(wait
     assert 4500 < cluster.run_until(lambda: cluster.where("free") == [loser]) < 5500
 
 
-def test_transition_delay_does_not_put_off_the_stops_of_a_node_without_quorum() -> None:
+def test_transition_delay_does_not_delay_stops_after_quorum_loss() -> None:
     cluster = three()
     cluster.ask("n1", ApplyCib(1, (set_property("transition-delay", "9s"),)))
     cluster.run(10_000)
@@ -457,7 +457,7 @@ def test_transition_delay_does_not_put_off_the_stops_of_a_node_without_quorum() 
     assert cluster.run_until(lambda: not cluster.where("b")) < 200
 
 
-def test_cleanup_forgets_failures_and_probes_again() -> None:
+def test_cleanup_clears_failures_and_reprobes() -> None:
     cluster = Stage("n1", "n2", cib=cib(dummy("a")))
     cluster.results["n1", "a", "start"] = (1, 20)
     cluster.boot(*cluster.names)
@@ -497,7 +497,7 @@ def test_a_tool_can_wait_until_the_cluster_is_idle_at_any_node() -> None:
     assert any(isinstance(reply, ClusterState) and reply.id == 2 for _, _, reply in cluster.answers)
 
 
-def test_a_tool_that_waits_too_long_is_told() -> None:
+def test_wait_for_idle_times_out() -> None:
     cluster = Stage("n1", "n2", cib=cib(dummy("a")))
     cluster.results["n1", "a", "start"] = (-1, 15_000)
     cluster.results["n2", "a", "start"] = (-1, 15_000)
@@ -521,7 +521,7 @@ def test_a_node_fenced_by_a_tool_is_recovered() -> None:
     everything_runs_once(cluster)
 
 
-def test_an_acknowledged_change_survives_that_the_dc_had_to_begin_without_those_who_know_it() -> None:
+def test_acknowledged_change_survives_a_dc_that_started_without_it() -> None:
     cluster = three()
     cluster.lose_view("n1")
     cluster.install("n2", "n3", lost=("n1",))
@@ -541,7 +541,7 @@ def test_an_acknowledged_change_survives_that_the_dc_had_to_begin_without_those_
         assert b"77s" in cluster.controller(name).document.to_bytes()
 
 
-def test_replicas_agree_after_a_node_missed_a_part_of_the_history() -> None:
+def test_replicas_converge_after_a_node_missed_changes() -> None:
     cluster = three()
     cluster.crash_and_view("n3")
     cluster.run(1100)
@@ -555,7 +555,7 @@ def test_replicas_agree_after_a_node_missed_a_part_of_the_history() -> None:
     assert len({m.controller.core.document.digest() for m in cluster.live() if m.controller}) == 1
 
 
-def test_the_order_start_and_end_of_a_fencing_are_each_logged_once() -> None:
+def test_fencing_request_start_and_result_are_each_logged_once() -> None:
     cluster = two(stonith=True)
     cluster.notes.clear()
     cluster.crash_and_view("n2")
@@ -570,7 +570,7 @@ def test_the_order_start_and_end_of_a_fencing_are_each_logged_once() -> None:
     ]
 
 
-def test_a_node_that_was_fenced_is_not_fenced_again_because_the_only_controller_left_was_restarted() -> None:
+def test_restart_of_the_last_controller_does_not_repeat_fencing() -> None:
     cluster = two(stonith=True)
     cluster.crash_and_view("n2")
     cluster.run(3000)
@@ -598,7 +598,7 @@ def test_a_restarted_controller_does_not_wait_for_a_node_that_is_known_to_be_dow
     assert cluster.state("n1").idle
 
 
-def test_a_node_that_was_stopped_is_not_fenced_because_the_only_controller_left_was_restarted() -> None:
+def test_restart_of_the_last_controller_does_not_fence_a_stopped_node() -> None:
     cluster = two(stonith=True)
     cluster.stop_node("n2")
     cluster.run(3000)
@@ -694,7 +694,7 @@ def test_a_dc_waits_for_the_chosen_cib_whatever_happens_while_it_is_read(what: s
     everything_runs_once(cluster)
 
 
-def test_changes_of_the_configuration_that_follow_each_other_are_decided_together() -> None:
+def test_consecutive_configuration_changes_are_scheduled_together() -> None:
     cluster = two()
     cluster.run(1000)
     before = len(cluster.graphs)
@@ -710,7 +710,7 @@ def test_changes_of_the_configuration_that_follow_each_other_are_decided_togethe
     assert cluster.now - cluster.graphs[-1][0] < 10, "idle is who has looked at the last one as well"
 
 
-def test_a_recovery_does_not_wait_for_changes_of_the_configuration_to_end() -> None:
+def test_continuous_configuration_changes_do_not_delay_recovery() -> None:
     cluster = two()
     cluster.run(1000)
     node = cluster.where("a")[0]
@@ -722,7 +722,7 @@ def test_a_recovery_does_not_wait_for_changes_of_the_configuration_to_end() -> N
     assert took < 40
 
 
-def test_members_are_told_once_who_has_a_vote() -> None:
+def test_voter_list_is_sent_to_members_once() -> None:
     cluster = three()
     told: list[str] = []
     transmit = cluster.transmit

@@ -1,4 +1,4 @@
-"""Programs that read corosync.conf find this cluster there, and a real one of Corosync's stays."""
+"""A corosync.conf is generated for programs that read it, but never replaces a real Corosync configuration."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def file(tmp_path: Path) -> Path:
     return file
 
 
-def test_it_has_name_nodes_and_ids() -> None:
+def test_generated_file_has_cluster_name_nodes_and_ids() -> None:
     lines = [line.strip() for line in TEXT.splitlines()]
     assert "cluster_name: shop" in lines
     assert [line for line in lines if line.startswith(("name:", "nodeid:"))] == [
@@ -37,7 +37,7 @@ def test_it_has_name_nodes_and_ids() -> None:
 
 
 @pytest.mark.parametrize("before", ["", DEBIANS])
-def test_what_names_no_other_machine_is_put_aside_and_comes_back(tmp_path: Path, file: Path, before: str) -> None:
+def test_file_without_other_nodes_is_backed_up_and_restored(tmp_path: Path, file: Path, before: str) -> None:
     if before:
         file.write_text(before)
     for text in (TEXT, TEXT.replace("shop", "other")):
@@ -49,14 +49,14 @@ def test_what_names_no_other_machine_is_put_aside_and_comes_back(tmp_path: Path,
 
 
 @pytest.mark.parametrize("real", [REAL, BY_MULTICAST, "totem {\n\tversion: 2\n}\n"])
-def test_a_real_one_stays(tmp_path: Path, file: Path, real: str) -> None:
+def test_real_corosync_configuration_is_preserved(tmp_path: Path, file: Path, real: str) -> None:
     file.write_text(real)
     write(tmp_path, TEXT)
     restore_original(tmp_path)
     assert file.read_text() == real
 
 
-def test_that_of_a_machine_that_is_no_node_stays(tmp_path: Path, file: Path) -> None:
+def test_file_is_preserved_on_a_machine_that_is_not_a_node(tmp_path: Path, file: Path) -> None:
     file.write_text(DEBIANS)
     (tmp_path / PLACED.relative_to("/")).unlink()
     write(tmp_path, TEXT)

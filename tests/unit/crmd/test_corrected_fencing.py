@@ -1,4 +1,4 @@
-"""What people do after fencing has failed counts at once: they correct the device, and clean up the history."""
+"""After failed fencing, correcting the device or cleaning up the history takes effect immediately."""
 
 from cib.requests import Request
 from crmd.messages import ApplyCib, Fence, FenceHistory, FenceRecords
@@ -32,7 +32,7 @@ def test_a_corrected_device_is_tried_at_once() -> None:
     assert cluster.now - at < 2_000
 
 
-def test_a_history_that_was_cleaned_up_at_one_node_is_empty_at_all() -> None:
+def test_history_cleanup_applies_to_all_nodes() -> None:
     cluster, others = failing()
     cluster.ask(others[1], FenceHistory(1, cleanup=True), client=8)
     cluster.run(100)
@@ -42,7 +42,7 @@ def test_a_history_that_was_cleaned_up_at_one_node_is_empty_at_all() -> None:
     assert [reply.records for reply in shown if isinstance(reply, FenceRecords)] == [(), ()]
 
 
-def test_a_controller_that_was_restarted_learns_the_history_of_the_others() -> None:
+def test_restarted_controller_gets_the_fencing_history_from_its_peers() -> None:
     cluster = three(stonith=True)
     victim = next(name for name in cluster.names if name != cluster.acting_dc())
     cluster.ask("n1", Fence(1, victim, "reboot"))

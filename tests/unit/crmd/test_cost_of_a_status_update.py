@@ -1,7 +1,7 @@
-"""Nothing on the path of a status update walks the whole document: the controllers' work does not grow with it.
+"""The cost of a status update does not grow with the size of the CIB.
 
-What is counted is lines of Python, so that every loop over elements shows on any machine; and how much is serialised,
-which libxml2 does without executing a line.
+The test counts executed Python lines, which reveals loops over elements regardless of machine speed. It also
+measures the amount of serialised XML, because libxml2 serialises without executing Python code.
 """
 
 import copy

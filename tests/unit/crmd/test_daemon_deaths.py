@@ -1,4 +1,4 @@
-"""What a cluster of controllers does when daemons die or stop, and what is lost with them."""
+"""Recovery from crashed or paused daemons and from lost messages."""
 
 import pytest
 
@@ -28,7 +28,7 @@ from tests.unit.crmd.stack import (
 
 
 @pytest.mark.parametrize("victim", ["n1", "n2"])
-def test_a_killed_crmd_changes_nothing_that_runs(victim: str) -> None:
+def test_killing_crmd_does_not_affect_resources(victim: str) -> None:
     cluster = two(stonith=True)
     starts = {resource: cluster.started(resource) for resource in ("a", "b", "c")}
     place = {resource: cluster.where(resource) for resource in ("a", "b", "c")}
@@ -52,7 +52,7 @@ def test_the_only_nodes_controller_restarts_without_touching_its_resources() -> 
     assert [cluster.started(resource) for resource in ("a", "b", "c")] == [1, 1, 1]
 
 
-def test_controllers_that_all_die_in_one_view_go_on_after_the_last_order_that_an_executor_took() -> None:
+def test_restarted_controllers_continue_after_the_last_accepted_request() -> None:
     """The count of the rounds dies with them; an order of a round that is over would be refused for ever."""
     cluster = two()
     cluster.kill_controller("n1")  # the DC: round 2 makes n2 DC
@@ -106,7 +106,7 @@ def test_a_leaving_node_whose_crmd_is_gone_is_fenced_though_its_history_is_empty
     everything_runs_once(cluster)
 
 
-def test_a_node_that_was_let_go_is_not_fenced_when_its_crmd_ends_long_before_its_goodbye() -> None:
+def test_node_permitted_to_leave_is_not_fenced_if_its_crmd_exits_early() -> None:
     cluster = three(stonith=True)
     cluster.goodbye_ms = 20_000
     cluster.stop_node("n3")
@@ -141,7 +141,7 @@ def test_operations_that_run_when_the_dc_dies_are_taken_over_and_not_repeated() 
     everything_runs_once(cluster)
 
 
-def test_a_stop_whose_result_is_lost_is_no_failed_stop_but_a_reason_to_probe() -> None:
+def test_lost_stop_result_causes_a_probe_instead_of_a_failure() -> None:
     """As a failed stop it would get a node fenced whose executor died at a bad moment."""
     cluster = two(stonith=True)
     node = cluster.where("a")[0]
@@ -160,7 +160,7 @@ def test_a_stop_whose_result_is_lost_is_no_failed_stop_but_a_reason_to_probe() -
     assert attributes_of(cluster, node) == {}
 
 
-def test_when_the_messaging_layer_dies_everything_is_stopped_whatever_the_policy() -> None:
+def test_messaging_layer_crash_stops_all_resources_under_any_policy() -> None:
     cluster = running_cluster("n1", cib=cib(*STACK, options=option("no-quorum-policy", "ignore")))
     cluster.heartbeat_dies("n1")
     cluster.run(1000)
@@ -178,7 +178,7 @@ def test_a_controller_whose_messaging_layer_died_leaves_as_soon_as_everything_is
     assert cluster.where("a") == []
 
 
-def test_a_stopped_dc_process_is_replaced_and_its_orders_are_refused_when_it_goes_on() -> None:
+def test_paused_dc_is_replaced_and_its_later_requests_are_rejected() -> None:
     cluster = three(stonith=True)
     cluster.stall_controller("n1")
     cluster.run(5000)
@@ -207,7 +207,7 @@ def test_a_lost_result_message_is_sent_again() -> None:
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
-def test_a_new_lrmd_that_knows_nothing_is_probed_and_gets_its_monitors_back(node: str) -> None:
+def test_lrmd_restart_without_state_causes_probes_and_restores_monitors(node: str) -> None:
     cluster = two(stonith=True)
     starts = [cluster.started(resource) for resource in ("a", "b", "c")]
     cluster.replace_executor(node)
@@ -224,7 +224,7 @@ def test_a_new_lrmd_that_knows_nothing_is_probed_and_gets_its_monitors_back(node
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
-def test_an_order_that_came_while_the_node_had_no_lrmd_is_not_waited_for(node: str) -> None:
+def test_request_received_while_lrmd_was_down_is_not_awaited(node: str) -> None:
     cluster = two(stonith=True)
     cluster.lose_executor(node)
     cluster.ask("n1", ApplyCib(1, (set_property("stop-all-resources", "true"),)))
@@ -237,7 +237,7 @@ def test_an_order_that_came_while_the_node_had_no_lrmd_is_not_waited_for(node: s
     assert cluster.fence_log == []
 
 
-def test_a_policy_engine_that_dies_is_asked_again() -> None:
+def test_scheduler_run_is_retried_after_a_crash() -> None:
     cluster = Stage("n1", cib=cib(*STACK))
     cluster.machines["n1"].worker_deaths = 2
     cluster.boot("n1")
@@ -251,7 +251,7 @@ def test_a_policy_engine_that_dies_is_asked_again() -> None:
     assert not [text for text in cluster.state("n1").advice if "scheduler failed" in text]
 
 
-def test_an_order_that_is_lost_counts_as_failed_after_its_time_and_the_resource_is_recovered() -> None:
+def test_lost_request_times_out_and_the_resource_is_recovered() -> None:
     cluster = Stage("n1", "n2", cib=cib(dummy("a")))
     cluster.boot(*cluster.names)
     cluster.install(*cluster.names)
@@ -265,7 +265,7 @@ def test_an_order_that_is_lost_counts_as_failed_after_its_time_and_the_resource_
     everything_runs_once(cluster, "a")
 
 
-def test_an_answer_of_the_policy_engine_to_a_question_of_an_earlier_term_decides_nothing() -> None:
+def test_scheduler_result_from_an_earlier_term_is_ignored() -> None:
     """The questions of all terms are told apart: the late answer is about a document of the past."""
     cluster = running_cluster("n1", cib=cib(*STACK))
     cluster.tempo.schedule = (40, 40)
@@ -291,7 +291,7 @@ def test_an_answer_of_the_policy_engine_to_a_question_of_an_earlier_term_decides
 
 
 @pytest.mark.parametrize("earlier_ms", range(4))
-def test_a_dc_whose_executor_is_being_replaced_still_keeps_what_it_acknowledges(earlier_ms: int) -> None:
+def test_dc_persists_acknowledged_writes_while_its_executor_restarts(earlier_ms: int) -> None:
     """Where two_node gives the quorum, every member of the view must have it: a view of none has nothing on disk."""
     cluster = two()
     cluster.crash_and_view("n2")
@@ -325,7 +325,7 @@ def test_a_timer_that_was_set_before_a_node_left_begins_no_election() -> None:
     assert controller.handle(TimerFired(SILENCE_TIMER.name), Milliseconds(cluster.now)) == []
 
 
-def test_a_node_that_has_left_joins_nobody_when_its_executor_is_replaced() -> None:
+def test_departed_node_does_not_rejoin_when_its_executor_restarts() -> None:
     """Its executor died between the last stop and the end of the messaging layer, and came back."""
     cluster = two()
     controller = one_that_has_left(cluster)
@@ -347,7 +347,7 @@ def patient_three():
 
 
 @pytest.mark.parametrize("pause_ms", [12_000, 28_000])
-def test_a_dc_that_stands_still_for_less_than_deadtime_is_not_fenced(pause_ms):
+def test_dc_paused_for_less_than_deadtime_is_not_fenced(pause_ms):
     cluster = patient_three()
     dc = cluster.machines[cluster.acting_dc()]
     starts = [cluster.started(resource) for resource in "abc"]
@@ -360,7 +360,7 @@ def test_a_dc_that_stands_still_for_less_than_deadtime_is_not_fenced(pause_ms):
     assert [cluster.started(resource) for resource in "abc"] == starts
 
 
-def test_a_controller_that_stays_silent_beyond_that_is():
+def test_controller_unresponsive_beyond_deadtime_is_fenced():
     cluster = patient_three()
     dc = cluster.acting_dc()
     cluster.stall_controller(dc)

@@ -1,4 +1,4 @@
-"""The DC has the fencing devices checked each day, and tells what got worse."""
+"""The DC tests the fence devices daily and sends alerts for new failures."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def _rest(reply: ClientReply) -> list[object]:
     return [getattr(reply, name) for name in reply.__struct_fields__[1:]]
 
 
-def test_it_is_done_once_a_day_at_its_time() -> None:
+def test_check_runs_daily_at_the_configured_time() -> None:
     it = Cluster()
     it.clock = AT_FOUR.replace(hour=3)
     assert not it.check.is_due()
@@ -68,7 +68,7 @@ def test_it_is_done_once_a_day_at_its_time() -> None:
         ("", "n2", False),
     ],
 )
-def test_the_dc_does_it_when_the_options_say_so(options: str, dc: str, due: bool) -> None:
+def test_check_runs_on_the_dc_when_enabled(options: str, dc: str, due: bool) -> None:
     assert Cluster(options, dc=dc).check.is_due() is due
 
 
@@ -76,7 +76,7 @@ def test_without_fencing_there_is_nothing_to_check() -> None:
     assert not Cluster(fencing=False).check.is_due()
 
 
-def test_what_got_worse_is_told_and_who_is_out_of_reach_by_that() -> None:
+def test_new_failures_and_unfenceable_nodes_trigger_alerts() -> None:
     replies: dict[str, ClientReply] = {
         "n1": FencingChecked(
             0,
@@ -99,7 +99,7 @@ def test_what_got_worse_is_told_and_who_is_out_of_reach_by_that() -> None:
     ]
 
 
-def test_what_was_bad_before_is_not_told_again_and_who_can_t_check_is_in_the_log() -> None:
+def test_known_failures_do_not_alert_again_and_failed_checks_are_logged() -> None:
     bad = FencingChecked(0, "n1", (DeviceAnswer("power", "", False, "refused", 5),), 1)
     it = Cluster(replies={"n1": bad, "n2": Failed(0, 75, "n2: its executor is not there")})
     asyncio.run(it.check.check())

@@ -1,4 +1,4 @@
-"""Values of an attribute that all nodes change one after the other count together."""
+"""Dampening batches the changes that several nodes make to one attribute."""
 
 import pytest
 
@@ -18,7 +18,7 @@ def values(cluster: Stage) -> dict[str, str | None]:
     return {node: transient_attributes(document, node_id(document, node)).get("pingd") for node in cluster.names}
 
 
-def test_what_all_nodes_say_within_the_time_is_heeded_at_once() -> None:
+def test_changes_within_the_delay_are_applied_together() -> None:
     cluster = three()
     for node in cluster.names:
         says(cluster, node, "100")
@@ -38,7 +38,7 @@ def test_what_all_nodes_say_within_the_time_is_heeded_at_once() -> None:
     assert values(cluster) == {"n1": "0", "n2": "0", "n3": "100"}
 
 
-def test_a_change_that_waits_is_answered_at_once_and_outlives_its_dc() -> None:
+def test_dampened_change_is_acknowledged_immediately_and_survives_dc_loss() -> None:
     cluster = three()
     dc = cluster.acting_dc()
     asker = next(node for node in cluster.names if node != dc)
@@ -53,7 +53,7 @@ def test_a_change_that_waits_is_answered_at_once_and_outlives_its_dc() -> None:
 
 
 @pytest.mark.parametrize("value", ["0", None])
-def test_a_change_that_does_not_wait_is_not_undone_by_one_that_did(value: str | None) -> None:
+def test_dampened_change_does_not_overwrite_a_later_immediate_change(value: str | None) -> None:
     cluster = three()
     says(cluster, "n2", "100")
     cluster.ask("n2", UpdateAttribute(2, "", "pingd", value, "reboot"))

@@ -111,7 +111,7 @@ def test_nothing_restarts_while_a_returned_node_with_resources_awaits_its_reset(
     everything_runs_once(cluster)
 
 
-def test_order_is_logged_under_its_own_transition():
+def test_action_request_is_logged_under_its_own_transition():
     """The second member of a group starts after a newer transition has begun for another resource."""
     cluster = Stage("n1", "n2", cib=cib(dummy("slow"), group("g", dummy("b", interval="1s"), dummy("c"))))
     orders = intercept(cluster, Order)

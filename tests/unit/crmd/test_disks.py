@@ -1,4 +1,4 @@
-"""What the controller tells of sbd's and DRBD's disks, whatever these do."""
+"""The controller's status reports for SBD and DRBD disks, including hung disks."""
 
 import asyncio
 
@@ -34,12 +34,12 @@ def read(root, times=1):
     return asyncio.run(ask())
 
 
-def test_nothing_is_said_of_what_is_not_installed(tmp_path):
+def test_software_that_is_not_installed_is_omitted(tmp_path):
     assert read(machine(tmp_path, {"etc/default/sbd": "SBD_DEVICE=/dev/good"})) == [Disks(0)]
 
 
 @pytest.mark.slow
-def test_a_disk_that_hangs_is_unreadable_and_many_questions_cost_one_look(tmp_path, monkeypatch):
+def test_hung_disk_is_unreadable_and_queries_share_one_check(tmp_path, monkeypatch):
     monkeypatch.setattr(disk_status, "ANSWER_S", 2)
     machine(tmp_path, {"etc/default/sbd": 'SBD_DEVICE="/dev/good;/dev/hangs;/dev/gone"', "usr/sbin/sbd": SBD})
     found = {"/dev/good": {"watchdog": 5}, "/dev/hangs": {}, "/dev/gone": {}}
@@ -47,7 +47,7 @@ def test_a_disk_that_hangs_is_unreadable_and_many_questions_cost_one_look(tmp_pa
     assert sorted((tmp_path / "usr/sbin/sbd.asked").read_text().split()) == sorted(found)
 
 
-def test_drbdsetup_is_not_made_to_load_its_module(tmp_path):
+def test_query_does_not_load_the_drbd_module(tmp_path):
     machine(tmp_path, {"sbin/drbdsetup": "#!/bin/sh\nprintf []"})
     assert read(tmp_path) == [Disks(0, drbd=b"")]
     (tmp_path / "sys/module/drbd").mkdir(parents=True)

@@ -1,4 +1,4 @@
-"""Who may ask the controller for a dry run, and the worker process that answers."""
+"""Permissions for dry runs, and the worker process that performs them."""
 
 import asyncio
 import subprocess

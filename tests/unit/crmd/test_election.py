@@ -1,4 +1,4 @@
-"""Who becomes DC, and that everybody comes to the same result."""
+"""All members elect the same DC."""
 
 import pytest
 
@@ -92,14 +92,14 @@ def test_in_a_fresh_cluster_the_lowest_name_wins_and_all_agree() -> None:
     assert cluster.outcome == {"n1": WonElection(1), "n2": LostElection(1, "n1"), "n3": LostElection(1, "n1")}
 
 
-def test_a_node_alone_wins_within_the_event_that_installs_the_view() -> None:
+def test_lone_node_wins_immediately() -> None:
     outbox = Outbox()
     Election(outbox, "n1", 1, T0, 1000).view(7, ("n1",), {}, T0)
 
     assert WonElection(1) in take(outbox)
 
 
-def test_the_acting_dc_stays_although_another_has_a_lower_name_and_runs_longer() -> None:
+def test_current_dc_wins_over_lower_name_and_longer_uptime() -> None:
     cluster = Electorate("n1", "n2", started={"n2": 600_000})
     cluster.nodes["n2"].standing = Candidacy(is_dc=True, served=1)
     cluster.install(2, "n1", "n2", now=Milliseconds(700_000))
@@ -107,7 +107,7 @@ def test_the_acting_dc_stays_although_another_has_a_lower_name_and_runs_longer()
     assert cluster.outcome == {"n1": LostElection(1, "n2"), "n2": WonElection(1)}
 
 
-def test_when_partitions_meet_the_dc_of_the_larger_one_stays() -> None:
+def test_dc_of_the_larger_partition_wins_after_a_merge() -> None:
     cluster = Electorate("n1", "n2", "n3")
     cluster.nodes["n1"].standing = Candidacy(is_dc=True, served=1)
     cluster.nodes["n3"].standing = Candidacy(is_dc=True, served=2)
@@ -124,7 +124,7 @@ def test_without_a_dc_the_controller_that_has_run_longest_wins() -> None:
     assert cluster.outcome["n2"] == WonElection(1)
 
 
-def test_a_member_whose_controller_is_away_is_not_waited_for() -> None:
+def test_member_without_a_controller_is_not_awaited() -> None:
     cluster = Electorate("n1", "n2")
     cluster.silent = {"n1"}
     cluster.install(1, "n1", "n2", up=("n2",))
@@ -132,7 +132,7 @@ def test_a_member_whose_controller_is_away_is_not_waited_for() -> None:
     assert cluster.outcome == {"n2": WonElection(1)}
 
 
-def test_a_silent_member_is_waited_for_only_up_to_the_bound() -> None:
+def test_silent_member_is_awaited_only_until_the_timeout() -> None:
     cluster = Electorate("n1", "n2", "n3")
     cluster.silent = {"n1"}
     cluster.install(1, "n1", "n2", "n3")
@@ -156,7 +156,7 @@ def test_a_member_that_dies_during_the_election_is_left_out_at_once() -> None:
     assert cluster.outcome == {"n2": WonElection(1)}
 
 
-def test_a_round_begun_by_one_takes_everybody_along() -> None:
+def test_all_members_join_a_round_that_one_member_starts() -> None:
     cluster = Electorate("n1", "n2", "n3")
     cluster.install(1, "n1", "n2", "n3")
     cluster.silent = {"n1"}
@@ -184,7 +184,7 @@ def test_a_controller_that_comes_after_the_election_is_reported_as_late() -> Non
     assert ("n1", "n2") in cluster.late
 
 
-def test_a_vote_of_another_view_changes_nothing() -> None:
+def test_vote_from_another_view_is_ignored() -> None:
     outbox = Outbox()
     election = Election(outbox, "n1", 1, T0, 1000)
     election.view(4, ("n1", "n2"), {"n2": True}, T0)
@@ -194,7 +194,7 @@ def test_a_vote_of_another_view_changes_nothing() -> None:
     assert take(outbox) == []
 
 
-def test_a_node_behind_in_rounds_is_taken_into_the_running_one() -> None:
+def test_node_in_an_older_round_joins_the_current_round() -> None:
     outbox = Outbox()
     election = Election(outbox, "n1", 1, T0, 1000)
     election.view(4, ("n1", "n2", "n3"), {"n2": True, "n3": True}, T0)
@@ -206,7 +206,7 @@ def test_a_node_behind_in_rounds_is_taken_into_the_running_one() -> None:
     assert [(e.to, e.message.round) for e in take(outbox) if isinstance(e, Say)] == [(("n2",), 2)]
 
 
-def test_each_round_begins_with_its_announcement_the_vote_and_the_bound() -> None:
+def test_round_starts_with_an_announcement_a_vote_and_a_timer() -> None:
     outbox = Outbox()
     Election(outbox, "n1", 9, T0, 1000).view(4, ("n1", "n2"), {"n2": True}, Milliseconds(60_000))
 
@@ -232,7 +232,7 @@ def test_a_hundred_members_need_three_messages_each():
     assert (cluster.sent, cluster.late) == (3 * 99, [])
 
 
-def test_a_silent_collector_costs_one_bound():
+def test_silent_collector_costs_one_timeout():
     cluster = many(100, silent=["n001"])
     cluster.run(999)
     assert cluster.winners() == []
@@ -242,7 +242,7 @@ def test_a_silent_collector_costs_one_bound():
     assert cluster.sent < 5 * 99
 
 
-def test_after_two_silent_collectors_all_vote_to_all():
+def test_votes_are_broadcast_after_two_silent_collectors():
     cluster = many(20, silent=["n001", "n002"])
     cluster.run(1999)
     assert (cluster.winners(), cluster.nodes["n009"].waits_for) == ([], ("n001",))
@@ -270,11 +270,11 @@ def test_a_collector_that_dies_is_replaced_at_once():
 
 
 @pytest.mark.parametrize("released", [["n001"], ["n002"], ["n005"], ["n001", "n002", "n009"]])
-def test_released_members_get_all_votes_and_nobody_waits(released):
+def test_members_on_released_versions_receive_all_votes_without_delay(released):
     assert many(10, released=released).winners() == ["n005"] * 10
 
 
-def test_a_minority_elects_only_after_a_bound_by_the_number_of_members_and_says_whom_it_misses():
+def test_minority_elects_after_a_size_dependent_timeout_and_logs_missing_votes():
     silent = tuple(f"n{number:03}" for number in range(10, 21))
     cluster = many(20, silent=silent)
     cluster.run(5999)
@@ -285,7 +285,7 @@ def test_a_minority_elects_only_after_a_bound_by_the_number_of_members_and_says_
     assert cluster.winners() == ["n005"] * 9
 
 
-def test_one_of_two_is_no_minority():
+def test_one_of_two_nodes_is_not_a_minority():
     cluster = Electorate("n1", "n2")
     cluster.silent = {"n1"}
     cluster.install(1, "n1", "n2")
@@ -294,7 +294,7 @@ def test_one_of_two_is_no_minority():
     assert cluster.outcome == {"n2": WonElection(1)}
 
 
-def test_the_bound_counts_silence_and_not_the_time_that_the_votes_take():
+def test_timeout_is_extended_while_votes_arrive():
     slow = [f"n{number:03}" for number in range(12, 21)]
     cluster = many(20, silent=slow)
     for step, name in enumerate(slow, 1):

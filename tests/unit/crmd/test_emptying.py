@@ -1,4 +1,4 @@
-"""A DC without fencing decides nothing while a lost node still stops what it ran."""
+"""Without fencing, the DC delays scheduling while a lost node is still stopping its resources."""
 
 import pytest
 
@@ -15,13 +15,13 @@ from crmd.states import State
         ((), State.POLICY_ENGINE, False, False),
     ],
 )
-def test_only_the_decision_is_held_back_and_only_where_nothing_fences(
+def test_draining_delays_only_scheduling_and_only_without_fencing(
     emptying: tuple[str, ...], state: State, fencing: bool, held: bool
 ) -> None:
     assert blocks_scheduling(emptying, state, fencing=fencing) is held
 
 
-def test_people_are_told_what_is_waited_for() -> None:
+def test_notice_names_the_draining_nodes() -> None:
     (sentence,) = drain_notices(("n2", "n3"), fencing=False)
     assert sentence.startswith("heartbeat died on n2, n3. Failover is delayed until")
     assert drain_notices(("n2",), fencing=True) == drain_notices((), fencing=False) == ()

@@ -23,7 +23,7 @@ def blocked():
     return cluster, node
 
 
-def test_a_cleanup_of_a_file_finds_it_too(tmp_path):
+def test_cleanup_in_a_cib_file_finds_the_expired_stop(tmp_path):
     cluster, _ = blocked()
     path = tmp_path / "cib.xml"
     path.write_bytes(cluster.controller("n1").document.to_bytes())
@@ -34,7 +34,7 @@ def test_a_cleanup_of_a_file_finds_it_too(tmp_path):
     assert "a_stop_0" not in path.read_text()
 
 
-def test_a_cleanup_finds_a_failed_stop_of_which_only_the_last_result_is_left():
+def test_cleanup_finds_a_failed_stop_recorded_only_as_the_last_result():
     cluster, node = blocked()
 
     cluster.ask("n1", CleanupResource(3, "a", "", refresh=False))

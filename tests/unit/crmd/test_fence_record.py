@@ -1,4 +1,4 @@
-"""What tools are told of a fencing."""
+"""The fencing records that clients receive."""
 
 import msgspec
 
@@ -6,7 +6,7 @@ from crmd.messages import FenceRecord
 from stonith import messages as fencers
 
 
-def test_tools_get_all_of_a_record_but_key_and_life_in_the_order_that_was_released() -> None:
+def test_record_keeps_the_released_field_order_and_omits_key_and_incarnation() -> None:
     kept = fencers.FenceRecord(
         "k", "n2", "off", fencers.FencingState.FAILED, "n1", "crmd", "n3", "ipmi", 90, 95, "no answer", 4, "it is lost"
     )  # fmt: skip

@@ -1,4 +1,4 @@
-"""The fencer's agents are run by lrmd, which may not be there yet."""
+"""The interface between controller and fencer, including agent runs while lrmd is unavailable."""
 
 import random
 
@@ -60,7 +60,7 @@ class Power:
         ]
 
 
-def test_a_change_of_devices_is_told_and_other_changes_are_not() -> None:
+def test_only_device_changes_are_reported() -> None:
     document = with_device()
     side = Power(document).side
     assert side.configure(T0)
@@ -69,7 +69,7 @@ def test_a_change_of_devices_is_told_and_other_changes_are_not() -> None:
     assert side.configure(T0)
 
 
-def test_a_node_is_fenced_under_its_own_name_however_a_person_spells_it() -> None:
+def test_target_name_is_normalised() -> None:
     document = with_device()
     apply_requests(document, (Request("create", section="nodes", xml=b'<node id="2" uname="Node2"/>'),))
     power = Power(document)
@@ -78,7 +78,7 @@ def test_a_node_is_fenced_under_its_own_name_however_a_person_spells_it() -> Non
     assert over.done.target == "Node2"
 
 
-def test_what_the_dc_must_know_are_the_lives_that_are_over_and_were_the_last() -> None:
+def test_dc_is_informed_of_nodes_whose_latest_incarnation_was_fenced() -> None:
     power = Power(with_device())
     power.confirm("n2")
     ended = power.side.known({}).ended
@@ -86,7 +86,7 @@ def test_what_the_dc_must_know_are_the_lives_that_are_over_and_were_the_last() -
     assert power.side.known({"n2": ended[0][1] + 1}).ended == ()
 
 
-def test_the_history_is_cleaned_up_for_tools() -> None:
+def test_client_can_clean_up_the_history() -> None:
     power = Power(with_device())
     power.confirm("n2")
     shown = power.side.history(FenceHistory(1), "", T0)
@@ -96,7 +96,7 @@ def test_the_history_is_cleaned_up_for_tools() -> None:
     assert power.side.history(FenceHistory(3), "", T0) == FenceRecords(3, ())
 
 
-def test_agents_that_are_wanted_before_lrmd_is_there_are_run_when_it_comes() -> None:
+def test_agent_runs_are_queued_until_lrmd_connects() -> None:
     power = Power(with_device(), connected=False)
     power.side.configure(T0)
     assert power.agents() == []
@@ -105,7 +105,7 @@ def test_agents_that_are_wanted_before_lrmd_is_there_are_run_when_it_comes() -> 
     assert power.agents() == ["metadata"]
 
 
-def test_agents_that_waited_for_an_lrmd_that_died_are_not_run_by_the_next() -> None:
+def test_queued_agent_runs_are_dropped_when_lrmd_dies() -> None:
     power = Power(with_device(), connected=False)
     power.side.configure(T0)
     power.side.executor_lost(T0)
@@ -115,7 +115,7 @@ def test_agents_that_waited_for_an_lrmd_that_died_are_not_run_by_the_next() -> N
     assert power.agents() == []
 
 
-def test_what_ends_because_the_configuration_changed_is_told_to_the_dc() -> None:
+def test_fencing_ended_by_a_configuration_change_is_reported_to_the_dc() -> None:
     document = with_device()
     option = (
         b'<cluster_property_set id="o"><nvpair id="c" name="concurrent-fencing" value="%s"/></cluster_property_set>'

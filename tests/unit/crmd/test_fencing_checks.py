@@ -1,4 +1,4 @@
-"""Each member asks its fencing devices when a tool anywhere wants to know."""
+"""A client on any node can have each member test its fence devices."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def reply(cluster: Stage) -> ClientReply:
 
 
 @pytest.mark.parametrize("at", ["n1", "n2"])
-def test_a_member_says_what_its_devices_answered_and_remembers_it(at: str) -> None:
+def test_member_reports_and_stores_device_results(at: str) -> None:
     cluster = two(stonith=True)
     ask(cluster, at, CheckFencing(7, "n2", last=True))
     assert reply(cluster) == FencingChecked(7, "n2", (), 0), "it was never tested"
@@ -38,7 +38,7 @@ def test_a_member_says_what_its_devices_answered_and_remembers_it(at: str) -> No
     assert reply(cluster) == FencingChecked(9, "n2", tested.answers, tested.checked_at)
 
 
-def test_only_the_first_bad_answer_is_worse_than_the_last(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_first_failure_is_a_regression(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = two(stonith=True)
     power, answers = cluster.power, []
     good = power.ask
@@ -58,7 +58,7 @@ def test_only_the_first_bad_answer_is_worse_than_the_last(monkeypatch: pytest.Mo
     assert answers == [[True, True], [False, False]]
 
 
-def test_a_fencing_goes_before_a_test() -> None:
+def test_fencing_takes_precedence_over_a_device_test() -> None:
     cluster = two(stonith=True)
     cluster.fence_ms = 5000
     ask(cluster, "n1", CheckFencing(1, "n1"))
@@ -70,7 +70,7 @@ def test_a_fencing_goes_before_a_test() -> None:
     assert refused.text == "n1: the test was cancelled because n2 is being fenced; try again afterwards"
 
 
-def test_who_may_not_change_the_status_can_only_see_the_last_test() -> None:
+def test_user_without_status_write_access_can_only_read_the_last_result() -> None:
     cluster = two(stonith=True, options='<nvpair id="acl" name="enable-acl" value="true"/>')
     ask(cluster, "n1", CheckFencing(1, "n2"), user="nobody")
     refused = reply(cluster)

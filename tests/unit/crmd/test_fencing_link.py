@@ -1,4 +1,4 @@
-"""Which of the configured fencing devices the fencer gets."""
+"""Selection of the configured fence devices that the fencer may use."""
 
 from __future__ import annotations
 
@@ -12,6 +12,6 @@ DEVICES = b"""<cib><configuration><resources>
 </resources></configuration><status/></cib>"""
 
 
-def test_a_device_that_was_stopped_fences_nobody() -> None:
+def test_stopped_device_is_not_used() -> None:
     devices = devices_of(Document.from_bytes(DEVICES), concurrent=True).devices
     assert [device.id for device in devices] == ["a"]

@@ -1,4 +1,4 @@
-"""Changes of files on all members, and a new key for them, whatever dies in between."""
+"""Cluster-wide file changes and key rotation, including crashes part-way through."""
 
 from __future__ import annotations
 
@@ -107,9 +107,7 @@ def test_a_new_key_replaces_the_old_one_on_all_members(cluster: Stage, files: Fi
     assert files.keys("n1").active.method == "aes256-gcm"
 
 
-def test_a_rotation_that_is_broken_off_leaves_all_in_touch_and_is_finished_by_another(
-    cluster: Stage, files: Files
-) -> None:
+def test_interrupted_rotation_keeps_nodes_connected_and_can_be_completed(cluster: Stage, files: Files) -> None:
     for answers in (1, 2, 3, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2):  # more than the file has room for
         with pytest.raises(KeyboardInterrupt):
             rotate_key(Tool(cluster, "n1", answers), str)  # type: ignore[arg-type]
@@ -119,7 +117,7 @@ def test_a_rotation_that_is_broken_off_leaves_all_in_touch_and_is_finished_by_an
     assert len(files.keys("n1").keys) == 1
 
 
-def test_a_controller_that_dies_at_any_moment_does_no_harm(cluster: Stage, files: Files) -> None:
+def test_controller_crash_at_any_step_is_safe(cluster: Stage, files: Files) -> None:
     """Its executor, messaging layer and files stay: what counts is which of the files were changed."""
     for moment in range(8):
         dc = cluster.acting_dc()
@@ -137,7 +135,7 @@ def test_a_controller_that_dies_at_any_moment_does_no_harm(cluster: Stage, files
         assert len(files.keys("n1").keys) == 1
 
 
-def test_who_is_off_is_named_and_has_the_old_key(cluster: Stage, files: Files) -> None:
+def test_offline_node_is_reported_and_keeps_the_old_key(cluster: Stage, files: Files) -> None:
     cluster.crash_and_view("n3")
     cluster.run(2000)
     cluster.settle()
@@ -146,7 +144,7 @@ def test_who_is_off_is_named_and_has_the_old_key(cluster: Stage, files: Files) -
     assert files.keys("n1").keys.keys() == {2}
 
 
-def test_what_one_member_can_not_do_is_done_nowhere(cluster: Stage, files: Files) -> None:
+def test_change_rejected_by_one_member_is_applied_nowhere(cluster: Stage, files: Files) -> None:
     files.broken["n2"] = "ha.cf:3: error: no such device"
     with pytest.raises(ClientError, match="no files were changed") as caught:
         Tool(cluster, "n1").change_files(SealWith(1))
@@ -158,7 +156,7 @@ def test_what_one_member_can_not_do_is_done_nowhere(cluster: Stage, files: Files
     assert caught.value.details == ("n2 would use key 7 in authkeys, which would be missing on n1, n3",)
 
 
-def test_a_member_that_can_not_change_its_files_is_waited_for_by_nobody(cluster: Stage) -> None:
+def test_member_without_support_for_file_changes_is_not_awaited(cluster: Stage) -> None:
     cluster.take_files = None
     cluster.kill_controller("n2")
     cluster.run(3000)

@@ -1,4 +1,4 @@
-"""When haresources is imported, and when not."""
+"""The conditions under which haresources is imported into the CIB."""
 
 import asyncio
 from collections.abc import Callable
@@ -59,7 +59,7 @@ def test_the_dc_of_an_untouched_cluster_imports_once(node: Node) -> None:
     "state",
     [replace(DC, dc=""), replace(DC, dc="n2"), replace(DC, quorate=False)],
 )
-def test_nobody_else_imports(node: Node, state: ClusterState) -> None:
+def test_only_the_dc_imports(node: Node, state: ClusterState) -> None:
     node.state(state)
     assert not node.asked
 
@@ -84,7 +84,7 @@ def test_a_cib_that_has_or_had_content_is_left_alone(node: Node, touch: Callable
     assert not node.asked
 
 
-def test_what_is_configured_while_the_files_are_read_counts(node: Node) -> None:
+def test_concurrent_configuration_takes_precedence_over_the_import(node: Node) -> None:
     node.state(DC, after=configured)
     assert not node.asked
 
@@ -97,7 +97,7 @@ def test_a_node_without_ha_cf_imports_nothing_and_needs_none_without_haresources
     assert not node.notes
 
 
-def test_a_refused_change_is_told_and_tried_again_later(node: Node) -> None:
+def test_rejected_import_is_logged_and_retried(node: Node) -> None:
     node.state(DC)
     node.it.on_reply(Failed(1, 106, "no quorum"))
     assert node.notes[-1].event == "import.failed"
@@ -105,7 +105,7 @@ def test_a_refused_change_is_told_and_tried_again_later(node: Node) -> None:
     assert len(node.asked) == 2
 
 
-def test_errors_in_haresources_are_told_line_by_line_and_nothing_is_imported(node: Node, tmp_path: Path) -> None:
+def test_haresources_errors_are_logged_per_line_and_prevent_the_import(node: Node, tmp_path: Path) -> None:
     (tmp_path / "haresources").write_text("n1 Filesystem::x\nn7 web\n")
     node.state(DC)
     assert not node.asked

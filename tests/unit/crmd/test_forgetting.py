@@ -1,4 +1,4 @@
-"""Failures that tell nothing any more keep nothing from running, and what is gone keeps no node from leaving."""
+"""Obsolete failures do not block resources, and deleted resources do not block a node's shutdown."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.unit.crmd.test_leftovers import DELETE_OLD, document, forgotten, with
 
 
 @pytest.mark.parametrize("code", [1, 2, 4, 5, 6])
-def test_a_corrected_parameter_brings_a_resource_back(code: int) -> None:
+def test_corrected_parameter_recovers_the_resource(code: int) -> None:
     cluster = Stage("n1", "n2", cib=cib(primitive(**VALUES)))
     for name in cluster.names:
         cluster.results[name, "a", "start"] = (code, 10)
@@ -31,7 +31,7 @@ def test_a_corrected_parameter_brings_a_resource_back(code: int) -> None:
     assert len(cluster.graphs) == graphs, "it is asked for once"
 
 
-def test_after_its_cleanup_a_deleted_resource_is_not_the_executors_any_more() -> None:
+def test_cleanup_removes_a_deleted_resource_from_the_executor() -> None:
     cluster = with_a_resource_that_can_not_be_stopped()
     node = cluster.where("old")[0]
     executor = cluster.executor(node)
@@ -41,7 +41,7 @@ def test_after_its_cleanup_a_deleted_resource_is_not_the_executors_any_more() ->
     assert [state.resource for state in executor._registry.table(None).resources if state.resource == "old"] == []  # noqa: SLF001
 
 
-def test_the_scores_of_a_resource_go_when_it_was_stopped_for_good() -> None:
+def test_scores_are_removed_when_a_resource_is_permanently_stopped() -> None:
     cluster = Stage("n1", "n2", cib=cib(dummy("old") + dummy("kept")))
     cluster.boot(*cluster.names)
     cluster.install(*cluster.names)
@@ -57,7 +57,7 @@ def test_the_scores_of_a_resource_go_when_it_was_stopped_for_good() -> None:
     assert 'name="master-kept"' in document(cluster)
 
 
-def test_what_another_agent_did_under_a_name_goes_with_the_first_result_of_the_new_one() -> None:
+def test_first_result_of_a_new_agent_replaces_the_old_history() -> None:
     world = held("n1")
     world.write(world.view.member_joined("n1"))
     agent = AgentName("ocf", "pacemaker", "remote")
@@ -70,7 +70,7 @@ def test_what_another_agent_did_under_a_name_goes_with_the_first_result_of_the_n
 
 
 @pytest.mark.parametrize(("recovered", "left"), [(False, set()), (True, {"a_last_0"})])
-def test_a_failed_monitor_that_nothing_followed_is_not_forgotten_alone(recovered: bool, left: set[str]) -> None:
+def test_unrecovered_monitor_failure_is_not_cleared_on_its_own(recovered: bool, left: set[str]) -> None:
     world = held("n1")
     world.write(world.view.member_joined("n1"))
     for each in (result(3), result(4, "monitor", 0, 10_000), result(4, "monitor", 7, 10_000, 9)):

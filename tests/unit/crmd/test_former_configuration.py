@@ -1,4 +1,4 @@
-"""A cluster runs with a configuration of an old version, which stays stored as it is."""
+"""A configuration from an old version runs without being rewritten."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def old_cluster() -> Stage:
     return Stage("n1", "n2", cib=text.replace("pacemaker-3.9", "pacemaker-2.10"))
 
 
-def test_an_old_configuration_runs_and_what_has_no_effect_is_told() -> None:
+def test_old_configuration_runs_and_ignored_settings_are_reported() -> None:
     cluster = old_cluster()
     cluster.boot("n1", "n2")
     cluster.install("n1", "n2")
@@ -28,7 +28,7 @@ def test_an_old_configuration_runs_and_what_has_no_effect_is_told() -> None:
     assert b'name="stonith_enabled"' in document.to_bytes()
 
 
-def test_a_former_name_counts_also_when_it_is_set_while_the_cluster_runs() -> None:
+def test_legacy_option_name_takes_effect_at_runtime() -> None:
     cluster = old_cluster()
     cluster.boot("n1", "n2")
     cluster.install("n1", "n2")

@@ -1,4 +1,4 @@
-"""Nobody is given anything before every member knows of it, and nobody who may have been reset a moment ago."""
+"""A node gets no resources until every member knows that it joined, or while a fence device may still reset it."""
 
 from crmd.dc.admission import Admission
 from crmd.dc.fencing_status import ClusterFencingStatus
@@ -22,7 +22,7 @@ class Scene:
         return {effect.to[0]: effect.message.number for effect in sent if isinstance(effect.message, Forward)}
 
 
-def test_it_opens_when_all_others_have_answered_what_was_asked_last() -> None:
+def test_gate_opens_when_all_members_answered_the_latest_query() -> None:
     scene = Scene()
     scene.gate.await_confirmation(("n1", "n2", "n3"), T0)
     first = scene.asked()
@@ -36,7 +36,7 @@ def test_it_opens_when_all_others_have_answered_what_was_asked_last() -> None:
     assert scene.gate.open
 
 
-def test_a_member_that_goes_away_is_not_waited_for() -> None:
+def test_departed_member_is_not_awaited() -> None:
     scene = Scene()
     scene.gate.await_confirmation(("n1", "n2"), T0)
     assert not scene.gate.open
@@ -44,7 +44,7 @@ def test_a_member_that_goes_away_is_not_waited_for() -> None:
     assert scene.gate.open
 
 
-def test_who_is_held_back_is_let_in_by_an_answer_to_a_question_after_the_reset() -> None:
+def test_quarantine_ends_with_a_reply_to_a_query_sent_after_the_reset() -> None:
     scene = Scene()
     scene.resets.update("n2", FencingHere(("n3",), ()))
     scene.gate.hold("n3")
@@ -62,7 +62,7 @@ def test_who_is_held_back_is_let_in_by_an_answer_to_a_question_after_the_reset()
     assert not scene.gate.holds("n3")
 
 
-def test_a_second_reset_holds_it_back_further() -> None:
+def test_second_reset_extends_the_quarantine() -> None:
     scene = Scene()
     scene.gate.hold("n3")
     scene.gate.resets_changed()

@@ -1,4 +1,4 @@
-"""haresources: the classic lines, and refusals that name file, line and expectation."""
+"""Parsing of haresources. Errors name the file, the line and the expected input."""
 
 # ruff: noqa: E501 (the rows of the tables are read as lines)
 
@@ -67,7 +67,7 @@ def test_the_tutorials_line_with_nfs() -> None:
         ("IPaddr2::10.0.0.1/24/eth0/10.0.0.255", ("IPaddr2", 24, "eth0", None, "10.0.0.255")),
     ],
 )
-def test_forms_of_an_address(word: str, expected: tuple[str, int | None, str | None, str | None, str | None]) -> None:
+def test_address_formats(word: str, expected: tuple[str, int | None, str | None, str | None, str | None]) -> None:
     (found,) = lines(f"node1 {word}")[0].resources
     assert isinstance(found, ServiceAddress)
     assert found.address == "10.0.0.1"
@@ -177,17 +177,17 @@ def test_an_nfs_export_may_be_mounted_by_two_groups_and_a_disk_twice_in_one() ->
         assert messages(text, ("node1", "node2")) == []
 
 
-def test_a_script_given_twice_in_one_group_is_not_said_to_run_on_two_nodes() -> None:
+def test_duplicate_script_in_one_group_is_not_reported_as_running_on_two_nodes() -> None:
     (message,) = messages("node1 httpd httpd")
     assert message.endswith("the script is already used on line 1; it will be started twice: 'httpd'")
 
 
-def test_an_ipv6_address_is_one_argument_although_it_has_the_separator_in_it() -> None:
+def test_ipv6_address_is_not_split_at_double_colons() -> None:
     (line,) = lines("node1 IPv6addr::2001:db8::1/64/eth0 httpd")
     assert line.resources[0] == Script(1, "IPv6addr::2001:db8::1/64/eth0", "IPv6addr", ("2001:db8::1/64/eth0",))
 
 
-def test_a_remark_behind_a_row_of_dashes_is_ignored_and_told() -> None:
+def test_comment_after_dashes_is_ignored_with_a_warning() -> None:
     assert messages("node1 httpd-------the server") == [
         "/etc/ha.d/haresources:1: warning: ignoring the text after the resources: '-------the server'"
     ]
@@ -197,7 +197,7 @@ def test_a_missing_file_has_no_lines(tmp_path: Path) -> None:
     assert read_haresources(tmp_path / "haresources") == HaresourcesResult((), ())
 
 
-def test_the_module_checks_a_file_for_heartbeat_which_does_not_import_it(tmp_path: Path) -> None:
+def test_module_checks_a_file_when_run_as_a_program(tmp_path: Path) -> None:
     path = tmp_path / "haresources"
     path.write_text("node9 httpd\n")
     command = [sys.executable, "-m", "crmd.start_check", str(path), "node1"]
@@ -206,9 +206,7 @@ def test_the_module_checks_a_file_for_heartbeat_which_does_not_import_it(tmp_pat
     assert done.stderr == f"{path}:1: error: the node is not listed in ha.cf: 'node9'; expected one of node1\n"
 
 
-def test_after_the_import_a_node_that_was_removed_from_the_cluster_may_still_stand_in_the_file(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_file_may_name_a_removed_node_after_the_import(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "haresources"
     path.write_text("node9 10.0.0.1\n")
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path))

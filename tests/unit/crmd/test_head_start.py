@@ -1,4 +1,4 @@
-"""Two nodes with fencing that lose each other: one survives, and a node that is off is not waited for."""
+"""The fencing delay lets exactly one of two partitioned nodes survive, without waiting for a node that is off."""
 
 import pytest
 
@@ -9,7 +9,7 @@ SURVIVOR = Quorum(True, "two_node", 1, 2, config_writes=True)
 
 
 @pytest.mark.parametrize(("on_n1", "on_n2", "waits"), [(3, 1, "n2"), (1, 3, "n1"), (2, 2, "n2"), (0, 0, "n2")])
-def test_exactly_one_of_two_gives_the_other_a_head_start(on_n1: int, on_n2: int, waits: str) -> None:
+def test_exactly_one_of_two_nodes_delays_fencing(on_n1: int, on_n2: int, waits: str) -> None:
     running = {"n1": on_n1, "n2": on_n2}
     found = {
         me: fencing_delay_ms(SURVIVOR, (me,), me, other, running.__getitem__)
@@ -26,5 +26,5 @@ def test_exactly_one_of_two_gives_the_other_a_head_start(on_n1: int, on_n2: int,
         (Quorum(True, "majority", 2, 2, config_writes=True), ("n1", "n2")),
     ],
 )
-def test_nobody_waits_where_only_one_side_can_fence(quorum: Quorum, members: tuple[str, ...]) -> None:
+def test_no_delay_if_only_one_side_can_fence(quorum: Quorum, members: tuple[str, ...]) -> None:
     assert fencing_delay_ms(quorum, members, "n2", "n1", lambda _: 0) == 0

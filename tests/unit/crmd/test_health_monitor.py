@@ -87,7 +87,7 @@ def test_clients_cannot_make_the_check_run_continuously() -> None:
     assert dc.runs == [0, PAUSE_MIN_S]
 
 
-def test_a_change_repeats_the_check_but_a_transition_goes_first() -> None:
+def test_change_repeats_the_check_after_the_transition() -> None:
     dc = Dc()
     dc.read()
     dc.at(0)

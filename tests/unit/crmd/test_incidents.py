@@ -1,4 +1,4 @@
-"""Facts become incidents; what several nodes have seen is told once, with bounds that hold."""
+"""Incident detection, merging of the records of several nodes, and lower and upper bounds on downtime."""
 
 import time
 from pathlib import Path
@@ -57,7 +57,7 @@ def look(chronicle, facts, service, at, idle=True):
     return ended + chronicle.traced([None] * len(chronicle.untraced))
 
 
-def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
+def test_node_loss_is_reported_with_fencing_and_downtime():
     chronicle = watching()
     lost = NodeLost(100_000, "n3", 99_000)
     assert look(chronicle, [lost], mail(state="waits", awaited=("n3",)), 100_250, idle=False) == []
@@ -72,7 +72,7 @@ def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
     assert chronicle.open == []
 
 
-def test_a_node_that_is_fenced_before_it_is_missed_is_one_outage():
+def test_fencing_before_loss_detection_is_one_outage():
     chronicle = watching()
     assert look(chronicle, [fenced(100_000)], mail("n3"), 100_250) == []
     assert look(chronicle, [], mail("n3"), 101_000) == []
@@ -81,14 +81,14 @@ def test_a_node_that_is_fenced_before_it_is_missed_is_one_outage():
     assert incident.outages == [Outage("mail", 93_000, 100_000, 102_500, 103_000, ("n2",), "n3")]
 
 
-def test_a_recovery_between_two_looks_is_not_missed():
+def test_recovery_between_two_observations_is_recorded():
     facts = [done(10_000, "monitor", "n3", "it does not run"), done(10_050, "stop", "n3"), done(10_200, "start", "n3")]
     (incident,) = look(watching(), facts, mail("n3", "troubled"), 10_300)
     assert incident.outages == [Outage("mail", 7900, 10_000, 10_100, 10_200, ("n3",))]
     assert incident.left == ["'crm resource cleanup mail'"]
 
 
-def test_attempts_are_called_attempts_and_the_incident_lasts_until_somebody_helps():
+def test_failed_attempts_keep_the_incident_open_until_manual_recovery():
     chronicle = watching()
     facts = [done(10_000, "monitor", "n3", "gone"), *(done(at, "start", "n2", "no disk") for at in (11_000, 12_000))]
     assert look(chronicle, facts, mail(state="down"), 12_250) == []
@@ -98,7 +98,7 @@ def test_attempts_are_called_attempts_and_the_incident_lasts_until_somebody_help
 
 
 @pytest.mark.parametrize(("back_at", "outages"), [(70_000, 1), (900_000, 0)])
-def test_a_short_stop_on_request_is_a_planned_outage_and_a_long_one_none(back_at, outages):
+def test_requested_stop_is_a_planned_outage_only_if_short(back_at, outages):
     chronicle = watching()
     stop = [done(10_000, "stop", "n3")]
     off = Service("mail", "off", False, "", ("mail",))
@@ -115,14 +115,14 @@ def test_a_start_on_request_that_fails_is_an_incident():
     assert (incident.is_planned, incident.outages[0].bounds(0, 30_000)) == (False, (9900, 10_100))
 
 
-def test_when_all_nodes_were_off_that_is_an_outage_from_the_last_sign_of_life():
+def test_full_cluster_outage_starts_at_the_last_recorded_activity():
     chronicle = IncidentBuilder("n1", watching().unfinished, 60_000)
     look(chronicle, [], mail(), 300_000, idle=False)
     (incident,) = look(chronicle, [done(301_000, "start", "n1")], mail("n1"), 301_250)
     assert (incident.code, incident.outages[0].bounds(0, 400_000)[1]) == ("software_stopped", 241_000)
 
 
-def test_a_node_that_was_away_alone_makes_no_outage_of_that():
+def test_absence_of_one_node_is_not_a_cluster_outage():
     assert look(IncidentBuilder("n1", watching().unfinished, 60_000), [], mail("n3"), 300_000) == []
 
 
@@ -131,7 +131,7 @@ def seen(by, at, most=3000, **more):
     return Incident([by], [Step(at, "it failed")], [outage], ["mail"], ended=at + 1000, **more)
 
 
-def test_each_incident_is_told_once_by_who_knows_best_whatever_the_clocks_say():
+def test_merge_keeps_the_best_record_of_each_incident_despite_clock_skew():
     accounts = [
         seen("n1", 10_000, key="a"), seen("n2", 310_000, most=2000, key="a"), seen("n3", 310_200, is_whole=False),
         seen("n1", 900_000),
@@ -139,14 +139,14 @@ def test_each_incident_is_told_once_by_who_knows_best_whatever_the_clocks_say():
     assert [each.seen_by for each in merged(accounts, 1_000_000)] == [["n2", "n1"], ["n1"]]
 
 
-def test_the_node_that_did_not_hear_is_not_the_one_to_tell_why():
+def test_cause_is_not_taken_from_the_node_that_missed_heartbeats():
     deaf, witness = seen("n2", 10_000, most=2000), seen("n3", 10_000)
     deaf.steps[0] = step_of(10_000, NodeLost(0, "n1", 0).event)
     witness.steps[0] = step_of(10_000, NodeLost(0, "n1", 0, "n2 did not hear n1").event)
     assert [each.cause for each in merged([deaf, witness], 20_000)] == ["n1 lost (n2 did not hear n1)"]
 
 
-def test_no_time_counts_twice_nor_outside_of_the_frame():
+def test_downtime_excludes_overlaps_and_time_outside_the_period():
     told = Incidents(9000, 109_000, [seen("n1", 10_000), seen("n1", 12_000)], {})
     quiet, away = availability(told, ["web"])
     assert (quiet.outages, quiet.percent_at_least) == (0, 100)
@@ -155,7 +155,7 @@ def test_no_time_counts_twice_nor_outside_of_the_frame():
     assert format_bounds(59_900, 3_600_001) == "59 s to 1 h 1 s"
 
 
-def test_the_file_is_bounded_by_size_and_age_and_survives_a_line_that_was_cut(tmp_path: Path, monkeypatch):
+def test_file_is_limited_by_size_and_age_and_tolerates_a_truncated_line(tmp_path: Path, monkeypatch):
     monkeypatch.setattr(storage, "BYTES_MAX", 4000)
     now, kept = int(time.time() * 1000), IncidentFiles(tmp_path)
     start = msgspec.json.encode(UnfinishedIncidents(1))
@@ -169,7 +169,7 @@ def test_the_file_is_bounded_by_size_and_age_and_survives_a_line_that_was_cut(tm
     assert account.since == account.incidents[0].ended - 10_000, "what was dropped is not told as a time without any"
 
 
-def test_the_soak_finds_bounds_that_do_not_hold():
+def test_soak_check_detects_wrong_downtime_bounds():
     rows = [*(n / 10 for n in range(100)), *(20 + n / 10 for n in range(100))]
     assert compare(rows, [Outage("db", 8000, 11_000, 19_000, 20_000)]) == (1, [])
     assert "rows were accepted" in compare(rows, [Outage("db", 4000, 5000, 19_000, 20_000)])[1][0]
@@ -179,7 +179,7 @@ def test_the_soak_finds_bounds_that_do_not_hold():
     assert "at most 0.0 s of downtime was reported" in compare(rows, [])[1][0]
 
 
-def test_at_least_does_not_begin_with_a_look_that_has_found_nothing_out():
+def test_minimum_downtime_does_not_start_at_an_inconclusive_observation():
     chronicle = watching()
     for at in (10_000, 18_000):
         look(chronicle, [], mail(state="waits"), at, idle=False)
@@ -187,7 +187,7 @@ def test_at_least_does_not_begin_with_a_look_that_has_found_nothing_out():
     assert incident.outages[0].bounds(0, 20_000) == (0, 11_250)
 
 
-def test_at_least_ends_before_the_last_look_that_has_found_it_down():
+def test_minimum_downtime_ends_before_the_last_down_observation():
     chronicle = watching()
     for at in (10_000, 60_000):
         look(chronicle, [], mail(state="down", is_found_down=True), at, idle=False)
@@ -196,7 +196,7 @@ def test_at_least_ends_before_the_last_look_that_has_found_it_down():
     assert incident.outages[0].bounds(0, 80_000) == (48_000, 63_250)
 
 
-def test_an_outage_is_not_hidden_by_the_account_of_the_node_that_it_went_with():
+def test_record_of_the_failed_node_does_not_hide_the_outage():
     earlier = Incident(["n1"], [Step(1000, "n2 lost (it does not hear n1)")], nodes=["n2"], ended=9000)
     outage = Outage("mail", 8000, 15_000, 16_000, 17_000, ("n2",), lost_with="n1")
     steps = [Step(8500, "n2 fenced"), Step(12_000, "n1 lost")]
@@ -204,7 +204,7 @@ def test_an_outage_is_not_hidden_by_the_account_of_the_node_that_it_went_with():
     assert [each.outages for each in merged([earlier, later], 20_000)] == [[], [outage]]
 
 
-def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_boot():
+def test_call_ids_reused_after_a_reboot_do_not_merge_incidents():
     def seen(by, at):
         entry = OperationRecorded("n2", "mail", "mail_last_0", "start", 0, "", "", "", 0, 0, 8, at // 1000, "")
         chronicle = watching(by)
@@ -216,7 +216,7 @@ def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_
     assert [each.seen_by for each in merged(accounts, 200_000)] == [["n1", "n2"], ["n2"]]
 
 
-def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
+def test_rejoin_before_fencing_completes_does_not_hide_the_outage():
     chronicle = watching("n2")
     look(chronicle, [NodeLost(100_000, "n3", 99_000), NodeJoined(103_000, "n3")], mail(state="waits"), 103_250)
     facts = [fenced(104_000), done(106_000, "start", "n2")]
@@ -227,7 +227,7 @@ def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
     assert told.outages[0].bounds(0, 200_000) == (1900, 9000)
 
 
-def test_a_node_that_stood_still_tells_of_that_time_where_nobody_else_can():
+def test_paused_node_reports_the_outage_if_no_other_node_can():
     collector = FactCollector(1000)
     view = ViewInstalled(View(1, "n3", (Member("n3", 1),)), Quorum(True, "majority", 1, 1, True), (), (), 0)
     events = [
@@ -243,7 +243,7 @@ def test_a_node_that_stood_still_tells_of_that_time_where_nobody_else_can():
     assert merged([incident, msgspec.structs.replace(of_another, ended=24_000)], 30_000)[0].seen_by == ["n1"]
 
 
-def test_what_a_probe_has_found_counts_for_a_service_that_comes_and_goes_between_two_looks():
+def test_probe_result_is_used_for_a_service_active_only_between_observations():
     def site(node=""):
         parts = tuple(ServicePart(name, (node,) if node else (), False, True, 2000) for name in ("disk", "mail"))
         return Service("site", "runs" if node else "changing", bool(node), "", ("disk", "mail"), parts)
@@ -259,14 +259,14 @@ def test_what_a_probe_has_found_counts_for_a_service_that_comes_and_goes_between
     assert [(each.well_at, each.back_at) for one in over for each in one.outages] == [(1000, 7000), (17_000, 23_000)]
 
 
-def test_a_long_account_is_not_dropped_for_one_of_an_earlier_outage():
+def test_long_record_is_not_replaced_by_an_earlier_outage():
     long = seen("n2", 30_000, most=25_000, is_whole=False)
     long.steps[0].at, long.outages[0].lost_with = 8000, "n3"
     assert len(merged([seen("n1", 10_000), long], 60_000)) == 2
 
 
 @pytest.mark.parametrize("node", ["n1", "n3"])
-def test_nobody_is_told_to_start_a_node_that_was_back_before_its_device_answered(node):
+def test_no_advice_to_start_a_node_that_rejoined_before_fencing_completed(node):
     facts = [NodeLost(10_000, "n3", 9000), NodeJoined(15_000, "n3")] if node == "n1" else []
     facts += [fenced(16_000), done(17_000, "start", "n2")]
     (incident,) = look(watching(node), facts, mail("n2"), 17_250)
@@ -274,7 +274,7 @@ def test_nobody_is_told_to_start_a_node_that_was_back_before_its_device_answered
 
 
 @pytest.mark.parametrize(("is_whole", "most"), [(True, 3000), (False, 11_000)])
-def test_who_left_before_the_end_does_not_say_alone_for_how_long_it_was_at_most(is_whole, most):
+def test_node_that_left_early_does_not_determine_maximum_downtime(is_whole, most):
     later = seen("n1", 10_000, key="a", is_whole=False)
     later.outages = [Outage("mail", 8000, 10_000, 18_000, 19_000, ("n1",), "n1")]
     first = seen("n2", 10_000, key="a", is_whole=is_whole)
@@ -283,7 +283,7 @@ def test_who_left_before_the_end_does_not_say_alone_for_how_long_it_was_at_most(
     assert told.outages[0].bounds(0, 60_000) == (500, most)
 
 
-def test_a_controller_that_was_restarted_knows_who_is_new_in_the_next_view() -> None:
+def test_restarted_controller_recognises_new_members() -> None:
     collector, n1, n2 = FactCollector(1000), Member("n1", 1), Member("n2", 1)
     welcome = Welcome("n1", 1, ("n1", "n2"), ClusterSettings(1000), View(1, "n1", (n1,)), NO_QUORUM, ())
     grown = ViewInstalled(View(2, "n1", (n1, n2)), NO_QUORUM, (), (), 0)

@@ -1,4 +1,4 @@
-"""Which DC a member takes, and how a DC takes members in."""
+"""The join protocol, on the member's side and on the DC's side."""
 
 from msgspec.structs import replace
 
@@ -68,7 +68,7 @@ def test_a_second_dc_of_the_same_round_is_refused_whatever_its_name() -> None:
     assert accepted_dc.term == Term(4, 1, "n2")
 
 
-def test_a_dc_of_the_past_is_refused_even_after_the_present_one_was_forgotten() -> None:
+def test_stale_dc_is_rejected_even_after_the_current_dc_is_cleared() -> None:
     accepted_dc = AcceptedDc()
     accepted_dc.offered(Term(4, 2, "n2"))
     accepted_dc.forget()
@@ -78,7 +78,7 @@ def test_a_dc_of_the_past_is_refused_even_after_the_present_one_was_forgotten() 
     assert accepted_dc.offered(Term(4, 2, "n2")) is OfferVerdict.REFUSE
 
 
-def test_the_same_offer_again_means_to_tell_the_state_again_and_to_take_no_orders_meanwhile() -> None:
+def test_repeated_offer_resends_the_state_and_suspends_action_requests() -> None:
     accepted_dc = AcceptedDc()
     accepted_dc.offered(TERM)
     accepted_dc.serving = True
@@ -87,7 +87,7 @@ def test_the_same_offer_again_means_to_tell_the_state_again_and_to_take_no_order
     assert not accepted_dc.obeys(TERM)
 
 
-def test_orders_of_another_term_are_not_obeyed() -> None:
+def test_action_requests_from_another_term_are_rejected() -> None:
     accepted_dc = AcceptedDc()
     accepted_dc.offered(TERM)
     accepted_dc.serving = True
@@ -97,7 +97,7 @@ def test_orders_of_another_term_are_not_obeyed() -> None:
     assert not accepted_dc.obeys(Term(3, 1, "n1"))
 
 
-def test_a_dc_offers_to_every_other_member_and_sets_one_bound() -> None:
+def test_dc_sends_offers_to_all_members_with_one_timeout() -> None:
     joining = Joining()
     joining.join.begin(MEMBERS, {}, request(), T0)
 
@@ -118,7 +118,7 @@ def test_a_member_whose_controller_is_restarting_is_waited_for_and_not_offered_a
     assert offered(joining.asked()) == ["n2"]
 
 
-def test_with_fencing_a_member_that_stops_everything_because_its_controller_is_gone_is_not_waited_for() -> None:
+def test_draining_member_is_not_awaited_with_fencing() -> None:
     join = Joining().join
     join.begin(MEMBERS[:2], {"n2": "emptying"}, request(), T0)
 
@@ -126,7 +126,7 @@ def test_with_fencing_a_member_that_stops_everything_because_its_controller_is_g
     assert join.requests_in
 
 
-def test_without_fencing_a_member_is_gone_only_when_its_messaging_layer_says_so() -> None:
+def test_without_fencing_only_the_messaging_layer_declares_a_member_gone() -> None:
     join = Joining().join
     join.fencing = False
     join.begin(MEMBERS[:2], {"n2": "restarting"}, request(), T0)
@@ -142,7 +142,7 @@ def test_without_fencing_a_member_is_gone_only_when_its_messaging_layer_says_so(
     assert join.requests_in
 
 
-def test_without_fencing_a_controller_that_hangs_is_waited_for_until_its_messaging_layer_has_replaced_it() -> None:
+def test_without_fencing_a_hung_controller_is_awaited_until_replaced() -> None:
     joining = Joining()
     join = joining.join
     join.fencing = False
@@ -156,7 +156,7 @@ def test_without_fencing_a_controller_that_hangs_is_waited_for_until_its_messagi
     assert join.waiting() == ()
 
 
-def test_the_requests_are_in_when_all_have_told_their_state() -> None:
+def test_request_phase_ends_when_all_members_reported_their_state() -> None:
     join = begun()
 
     assert join.requested("n2", request(), T0)
@@ -165,7 +165,7 @@ def test_the_requests_are_in_when_all_have_told_their_state() -> None:
     assert join.requests_in
 
 
-def test_a_request_of_another_term_or_of_a_stranger_does_not_count() -> None:
+def test_request_from_another_term_or_a_non_member_is_ignored() -> None:
     join = begun()
 
     assert not join.requested("n2", request(Term(3, 1, "n1")), T0)
@@ -185,14 +185,14 @@ def test_the_join_is_complete_when_every_member_confirmed_or_is_gone() -> None:
     assert not join.joined("n3")
 
 
-def test_a_confirmation_that_nobody_waits_for_changes_nothing() -> None:
+def test_unexpected_confirmation_is_ignored() -> None:
     join = begun()
 
     assert not join.confirmed("n2", T0)
     assert not join.joined("n2")
 
 
-def test_whoever_does_not_come_in_time_is_gone_and_the_rest_goes_on() -> None:
+def test_join_continues_without_members_that_time_out() -> None:
     joining = Joining()
     join = joining.join
     join.begin(MEMBERS, {}, request(), T0)
@@ -207,7 +207,7 @@ def test_whoever_does_not_come_in_time_is_gone_and_the_rest_goes_on() -> None:
     assert JOIN_TIMER.off() in joining.asked()
 
 
-def test_a_dc_that_cannot_hear_the_only_other_controller_decides_nothing_until_it_does() -> None:
+def test_dc_does_not_schedule_while_its_only_peer_controller_is_silent() -> None:
     """The other one may be DC in the same round: their datagrams pass, their streams do not."""
     joining = Joining()
     join = joining.join
@@ -235,7 +235,7 @@ def test_a_controller_that_is_known_to_be_gone_is_not_waited_for() -> None:
     assert join.requests_in
 
 
-def test_a_dc_waits_for_its_own_executor_without_a_bound() -> None:
+def test_dc_waits_indefinitely_for_its_own_executor() -> None:
     join = Joining().join
     join.begin(MEMBERS[:1], {}, None, T0)
 
@@ -244,7 +244,7 @@ def test_a_dc_waits_for_its_own_executor_without_a_bound() -> None:
     assert not join.requests_in
 
 
-def test_a_member_that_was_gone_is_offered_again_when_its_controller_shows_itself() -> None:
+def test_returning_controller_gets_a_new_offer() -> None:
     joining = Joining()
     join = joining.join
     join.begin(MEMBERS, {}, request(), T0)
@@ -269,7 +269,7 @@ def n2_joined_with(told: JoinRequest) -> Join:
     return join
 
 
-def test_a_result_that_comes_before_its_members_state_is_written_becomes_a_part_of_that_state() -> None:
+def test_early_result_is_merged_into_the_member_state() -> None:
     join = n2_joined_with(replace(request(), unrecorded=(result(4),)))
 
     assert join.add_late_results("n2", (result(4), result(5)))
@@ -279,7 +279,7 @@ def test_a_result_that_comes_before_its_members_state_is_written_becomes_a_part_
     assert entry.request.unrecorded == (result(4), result(5))
 
 
-def test_a_result_that_comes_after_its_members_state_is_written_is_written_by_itself() -> None:
+def test_result_after_the_member_state_is_written_separately() -> None:
     join = n2_joined_with(request())
     entry = join.find("n2")
     assert entry is not None
@@ -288,7 +288,7 @@ def test_a_result_that_comes_after_its_members_state_is_written_is_written_by_it
     assert not join.add_late_results("n2", (result(5),))
 
 
-def test_an_order_that_ended_before_the_state_is_written_is_waited_for_no_more() -> None:
+def test_action_completed_before_the_state_is_written_is_not_awaited() -> None:
     one, other = result(4, "1:3:0:u").operation, result(5, "2:3:0:u").operation
     join = n2_joined_with(replace(request(), in_flight=(one, other)))
 
@@ -300,7 +300,7 @@ def test_an_order_that_ended_before_the_state_is_written_is_waited_for_no_more()
     assert entry.request.in_flight == (other,)
 
 
-def test_an_acknowledgement_counts_only_when_the_last_offer_was_answered() -> None:
+def test_acknowledgement_requires_a_reply_to_the_latest_offer() -> None:
     """A new controller is offered twice; the first answer's acknowledgement must not end the join, because the second
     answer begins it anew at the DC, which then waits for a confirmation that nobody would send."""
     outbox = Outbox()
@@ -322,7 +322,7 @@ class Nothing:
     point = history.start(CibVersion(0, 1, 0), "d")
 
 
-def test_only_an_executor_that_ends_while_the_node_stays_is_warned_of() -> None:
+def test_executor_exit_warns_only_if_the_node_is_not_leaving() -> None:
     outbox = Outbox()
     node = LocalExecutor(outbox, "n1", 2000)
     node.executor_gone(leaving=False)
@@ -330,7 +330,7 @@ def test_only_an_executor_that_ends_while_the_node_stays_is_warned_of() -> None:
     assert [note.level for note in take(outbox)] == ["warning", "info"]
 
 
-def test_a_dc_that_goes_on_asks_only_those_for_all_of_their_state_whom_it_does_not_know() -> None:
+def test_reelected_dc_requests_full_state_only_from_unknown_members() -> None:
     joining, before = Joining(), Term(3, 2, "n1")
     known = {"n2": MEMBERS[1], "n3": Member("n3", 99)}
     joining.join.begin(MEMBERS, {}, request(), T0, known, before)
@@ -341,7 +341,7 @@ def test_a_dc_that_goes_on_asks_only_those_for_all_of_their_state_whom_it_does_n
     assert [effect.message.previous for effect in joining.asked() if isinstance(effect, Say)] == [NO_TERM]
 
 
-def test_a_member_is_waited_for_while_the_answers_of_others_still_come() -> None:
+def test_timeout_is_extended_while_other_members_reply() -> None:
     join = begun()
     join.requested("n2", request(), Milliseconds(4000))
 

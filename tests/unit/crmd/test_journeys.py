@@ -1,4 +1,4 @@
-"""A guest that has been there and back migrates again, and something happens meanwhile. Clocks differ by minutes."""
+"""Faults during the live migration of a guest that has migrated before. The nodes' clocks differ by minutes."""
 
 from collections.abc import Callable
 from unittest.mock import Mock
@@ -89,7 +89,7 @@ KEPT_AWAY: dict[str, Callable[[Hosts], None]] = {
 
 
 @pytest.mark.parametrize("how", KEPT_AWAY)
-def test_a_guest_whose_target_is_ruled_out_is_stopped_on_both_and_started_on_one(hosts: Hosts, how: str) -> None:
+def test_banning_the_target_stops_the_guest_on_both_nodes_and_starts_it_once(hosts: Hosts, how: str) -> None:
     hosts.depart()
     KEPT_AWAY[how](hosts)
 
@@ -99,7 +99,7 @@ def test_a_guest_whose_target_is_ruled_out_is_stopped_on_both_and_started_on_one
 
 
 @pytest.mark.parametrize("dc_changes", [False, True])
-def test_a_change_that_has_nothing_to_do_with_it_lets_it_go_on(hosts: Hosts, dc_changes: bool) -> None:
+def test_unrelated_change_does_not_interrupt_the_migration(hosts: Hosts, dc_changes: bool) -> None:
     hosts.depart()
     hosts.change(set_property("cluster-delay", "55s"))
     if dc_changes:
@@ -110,9 +110,7 @@ def test_a_change_that_has_nothing_to_do_with_it_lets_it_go_on(hosts: Hosts, dc_
 
 
 @pytest.mark.parametrize("left", [STAYS, ARRIVES, ON_BOTH])
-def test_after_a_failed_departure_it_is_stopped_on_both_and_the_failure_stays_to_be_seen(
-    hosts: Hosts, left: str
-) -> None:
+def test_failed_migrate_to_stops_on_both_nodes_and_stays_visible(hosts: Hosts, left: str) -> None:
     hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = AgentFault(left, 1)
     hosts.depart()
 
@@ -126,7 +124,7 @@ def test_after_a_failed_departure_it_is_stopped_on_both_and_the_failure_stays_to
 
 
 @pytest.mark.parametrize("node", [SOURCE, THIRD])
-def test_a_guest_that_is_sent_on_as_it_arrives_is_stopped_on_both_first(hosts: Hosts, node: str) -> None:
+def test_guest_moved_again_during_migration_is_first_stopped_on_both_nodes(hosts: Hosts, node: str) -> None:
     """The stop that its source is still owed must not meet it there again."""
     hosts.cluster.tempo.agents["migrate_from"] = (300, 300)
     hosts.depart()
@@ -137,7 +135,7 @@ def test_a_guest_that_is_sent_on_as_it_arrives_is_stopped_on_both_first(hosts: H
     assert sorted(hosts.done()[2:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
 
 
-def test_after_a_failed_arrival_it_is_stopped_on_both(hosts: Hosts) -> None:
+def test_failed_migrate_from_stops_on_both_nodes(hosts: Hosts) -> None:
     hosts.cluster.machines[TARGET].resources.faults["vm", "migrate_from"] = AgentFault("fail", 1)
     hosts.depart()
 
@@ -146,7 +144,7 @@ def test_after_a_failed_arrival_it_is_stopped_on_both(hosts: Hosts) -> None:
 
 
 @pytest.mark.parametrize("fails", [False, True])
-def test_the_target_is_not_forgotten_when_only_the_source_was_stopped(hosts: Hosts, fails: bool) -> None:
+def test_target_stays_tracked_when_only_the_source_was_stopped(hosts: Hosts, fails: bool) -> None:
     """The stop does not reach the target, and then another DC decides."""
     if fails:
         hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = AgentFault(ARRIVES, 1)
@@ -164,7 +162,7 @@ def test_the_target_is_not_forgotten_when_only_the_source_was_stopped(hosts: Hos
     assert sorted(hosts.done()[1:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
 
 
-def test_the_target_is_not_forgotten_with_the_history_of_the_source(hosts: Hosts) -> None:
+def test_target_stays_tracked_when_the_source_history_is_erased(hosts: Hosts) -> None:
     hosts.depart()
     KEPT_AWAY["ban"](hosts)
     hosts.cluster.ask(THIRD, CleanupResource(1, "vm", SOURCE, refresh=True))
@@ -173,7 +171,7 @@ def test_the_target_is_not_forgotten_with_the_history_of_the_source(hosts: Hosts
 
 
 @pytest.mark.parametrize("after_ms", [10, 1500, MIGRATION_MS - 100])
-def test_a_source_that_is_cut_off_and_goes_on_sending_is_fenced_before_the_target_is_cleared(after_ms: int) -> None:
+def test_isolated_source_is_fenced_before_the_target_is_cleared(after_ms: int) -> None:
     hosts = Hosts()
     cluster = hosts.cluster
     cluster.fence_ms = MIGRATION_MS + 1000
@@ -189,7 +187,7 @@ def test_a_source_that_is_cut_off_and_goes_on_sending_is_fenced_before_the_targe
 
 
 @pytest.mark.parametrize("action", ["migrate_to", "stop"])
-def test_a_late_departure_that_gets_no_place_in_the_history_has_the_target_probed(action: str) -> None:
+def test_late_unrecorded_migrate_to_causes_a_probe_of_the_target(action: str) -> None:
     hosts = Hosts()
     cib_view, outbox = CibView(hosts.cluster.controller(THIRD)), Mock()
     names = {"CRM_meta_migrate_target": TARGET}
@@ -206,7 +204,7 @@ def test_a_late_departure_that_gets_no_place_in_the_history_has_the_target_probe
     assert outbox.write.call_args.args[1] == (forgotten if action == "migrate_to" else [])
 
 
-def test_an_early_stop_does_not_go_with_the_history_of_a_source_that_is_still_sending() -> None:
+def test_early_stop_is_not_erased_with_the_history_of_a_migrating_source() -> None:
     hosts = Hosts()
     cluster = hosts.cluster
     cluster.fence_ms = MIGRATION_MS + 1000
@@ -227,7 +225,7 @@ def test_an_early_stop_does_not_go_with_the_history_of_a_source_that_is_still_se
 
 
 @pytest.mark.parametrize("node", [TARGET, ""])
-def test_a_refresh_does_not_forget_that_the_guest_may_still_come(node: str) -> None:
+def test_refresh_preserves_a_pending_migration(node: str) -> None:
     hosts = Hosts()
     cluster = hosts.cluster
     hosts.depart()
@@ -239,7 +237,7 @@ def test_a_refresh_does_not_forget_that_the_guest_may_still_come(node: str) -> N
     assert f"skipped because a live migration may be in progress: vm on {TARGET}" in cluster.answers[-1][-1].text
 
 
-def test_a_target_whose_history_goes_with_a_fenced_source_is_probed_before_the_guest_starts(hosts: Hosts) -> None:
+def test_target_is_probed_before_the_start_if_the_source_was_fenced(hosts: Hosts) -> None:
     hosts.cluster.results[SOURCE, "vm", "stop"] = (0, 2000)  # the target answers first, so the departure stays
     hosts.depart()
     KEPT_AWAY["ban"](hosts)
@@ -264,7 +262,7 @@ def test_a_target_that_loses_its_messaging_layer_stops_a_guest_that_has_arrived(
     assert f"migrate_from {TARGET}" not in hosts.done()
 
 
-def test_a_journey_that_is_called_off_before_it_begins_costs_a_probe() -> None:
+def test_migration_cancelled_before_it_starts_causes_a_probe() -> None:
     hosts = Hosts()
     hosts.cluster.results[TARGET, "vm", "monitor"] = (-1, 2000)
     hosts.locate("prefer", TARGET, "100")
@@ -276,7 +274,7 @@ def test_a_journey_that_is_called_off_before_it_begins_costs_a_probe() -> None:
     assert hosts.recorded(TARGET) == [("monitor", "")]
 
 
-def test_of_journeys_that_are_over_nothing_is_on_record_and_nothing_is_done_for_them(hosts: Hosts) -> None:
+def test_completed_migrations_leave_no_records_and_cause_no_actions(hosts: Hosts) -> None:
     assert "migrate_to" not in dict(hosts.recorded(SOURCE))
     assert hosts.recorded(TARGET) == [("stop", "")]
     hosts.new_dc()
@@ -286,7 +284,7 @@ def test_of_journeys_that_are_over_nothing_is_on_record_and_nothing_is_done_for_
 
 
 @pytest.mark.parametrize("target_ahead_ms", [-300_000, 300_000])
-def test_people_are_told_of_one_migration_and_of_a_guest_that_runs(target_ahead_ms: int) -> None:
+def test_reports_show_one_migration_and_a_running_guest(target_ahead_ms: int) -> None:
     hosts = Hosts(target_ahead_ms)
     cluster = hosts.cluster
     cluster.tempo.agents |= {"migrate_from": (1500, 1500), "stop": (1500, 1500)}

@@ -1,4 +1,4 @@
-"""What a result means, which changes abort, and what failures are called."""
+"""Evaluation of operation results, changes that abort a transition, and fail count attributes."""
 
 import pytest
 
@@ -60,7 +60,7 @@ def test_the_expected_result_of_an_action_in_flight_confirms_it() -> None:
     assert judge(result(), transition(), "u", OFFSETS) == Judgement(4, "expected", "")
 
 
-def test_another_exit_code_than_expected_fails_the_action() -> None:
+def test_unexpected_exit_code_fails_the_action() -> None:
     assert judge(result(code=1), transition(), "u", OFFSETS) == Judgement(4, "failed", "INFINITY")
 
 
@@ -84,7 +84,7 @@ def test_a_failed_monitor_counts_once() -> None:
     assert judge(result("4:7:0:u", 7, action="monitor", interval_ms=10_000), recurring, "u", OFFSETS).count == "value++"
 
 
-def test_on_fail_ignore_confirms_the_action_and_counts_all_the_same() -> None:
+def test_on_fail_ignore_confirms_the_action_but_counts_the_failure() -> None:
     ignored = transition(on_fail="ignore")
 
     assert judge(result(code=1), ignored, "u", OFFSETS) == Judgement(4, "expected", "INFINITY")
@@ -95,7 +95,7 @@ def test_a_result_of_another_transition_is_unexpected(key: str) -> None:
     assert judge(result(key), transition(), "u", OFFSETS).verdict == "unexpected"
 
 
-def test_a_recurring_operation_that_says_again_that_all_is_well_changes_nothing() -> None:
+def test_repeated_success_of_a_recurring_operation_changes_nothing() -> None:
     recurring = transition("monitor", "10000")
     recurring.confirm(4, T0)
     good = result("4:7:0:u", 0, action="monitor", interval_ms=10_000)
@@ -127,18 +127,18 @@ RECORDED = OperationRecorded("n1", "a", "a_last_0", "start", 0, "a_start_0", "k"
         DocumentReplaced(),
     ],
 )
-def test_what_others_change_aborts_with_a_reason(change: Change) -> None:
+def test_external_change_aborts_with_a_reason(change: Change) -> None:
     abort = abort_for([change])
 
     assert abort is not None
     assert abort.reason
 
 
-def test_attributes_of_the_document_that_nobody_computes_with_do_not_abort() -> None:
+def test_cib_attributes_unused_by_the_scheduler_do_not_abort() -> None:
     assert abort_for([CibAttributesChanged((("dc-uuid", "n2"),), ("execution-date",))]) is None
 
 
-def test_fail_counts_have_pacemakers_names_with_the_number_of_an_instance_that_is_told_apart() -> None:
+def test_fail_counts_use_pacemaker_names_and_number_unique_instances() -> None:
     assert fail_count_name("vip", "monitor", 10_000) == "fail-count-vip#monitor_10000"
     assert last_failure_name("web:2", "start", 0) == "last-failure-web:2#start_0"
     parsed = FailureName.parse("fail-count-a#b#migrate_to_0")
@@ -155,20 +155,20 @@ def test_failures_are_found_by_resource_operation_and_interval() -> None:
     assert failures_of(names, "") == names[:4]
 
 
-def test_the_failures_of_a_clone_are_those_of_all_its_instances_and_of_one_those_that_it_shares() -> None:
+def test_failure_lookup_for_clones_and_their_instances() -> None:
     apart, shared = ("fail-count-w:0#start_0", "fail-count-w:1#start_0"), ("fail-count-w#start_0",)
     assert failures_of(apart, "w") == apart
     assert failures_of(apart, "w:1") == apart[1:]
     assert failures_of(shared, "w:1") == shared
 
 
-def test_a_transition_key_is_read_and_anything_else_is_none() -> None:
+def test_transition_key_is_parsed_and_invalid_keys_return_none() -> None:
     assert TransitionKey.parse("4:7:0:a:b") == TransitionKey(4, 7, 0, "a:b")
     assert TransitionKey.parse("4:7:0") is None
     assert TransitionKey.parse("x:7:0:u") is None
 
 
-def test_an_action_becomes_an_operation_with_parameters_and_meta_apart() -> None:
+def test_action_converts_to_an_operation_with_separate_meta_attributes() -> None:
     attributes = {"crm_feature_set": "3", "ip": "10.0.0.1", "CRM_meta_timeout": "9000", "CRM_meta_interval": "5000"}
     action = Action(
         1,

@@ -1,4 +1,4 @@
-"""What a node left running when it stopped is started nowhere else."""
+"""Resources that a stopped node left running are not started on any other node."""
 
 import pytest
 
@@ -40,14 +40,14 @@ def left_in(lighter):
     return [each.task_key for synapse in lighter.synapses for each in synapse.actions]
 
 
-def test_the_mark_is_a_text_that_people_can_read_and_write():
+def test_mark_is_human_readable_and_editable():
     assert to_text(LEFT[0].resources) == "vip,db=promoted/100"
     assert from_text("vip, db=Promoted/100 web=/5") == (*LEFT[0].resources, LeftResource("web", score="5"))
     nodes = [ConfiguredNode("1", "a", "member", {LEFT_RUNNING: "vip"}), ConfiguredNode("2", "b", "member", {})]
     assert marks(nodes) == (LeftRunningMark("a", (LeftResource("vip"),)),)
 
 
-def test_a_start_elsewhere_is_withheld_with_all_that_waits_for_it():
+def test_start_elsewhere_is_withheld_with_its_dependents():
     whole = graph(
         (action(1, "start", "vip"), ()),
         (action(2, "monitor", "vip", interval="10000"), (1,)),
@@ -61,7 +61,7 @@ def test_a_start_elsewhere_is_withheld_with_all_that_waits_for_it():
     assert len(whole.synapses) == 4
 
 
-def test_a_graph_of_which_only_points_are_left_is_empty():
+def test_graph_with_only_pseudo_actions_left_is_empty():
     whole = graph((action(1, "start", "vip"), ()), (action(2, "running", "group", kind=PSEUDO_EVENT), ()))
     assert withhold(whole, LEFT, 2)[0].synapses == ()
 
@@ -75,24 +75,24 @@ def test_a_graph_of_which_only_points_are_left_is_empty():
         ({}, True),
     ],
 )
-def test_an_instance_of_a_clone_may_start_beside_another_where_each_node_has_one(meta, held):
+def test_anonymous_clone_instance_may_start_on_another_node(meta, held):
     lighter, _ = withhold(graph((action(1, "start", "vip", **meta), ())), LEFT, 2)
     assert (left_in(lighter) == []) is held
 
 
-def test_nobody_is_promoted_while_a_promoted_instance_was_left():
+def test_promoted_instance_left_running_blocks_promotion():
     meta = {"clone": "0", "clone_max": "2", "globally_unique": "false"}
     whole = graph((action(1, "promote", "db", **meta), ()), (action(2, "promote", "vip", **meta), ()))
     assert left_in(withhold(whole, LEFT, 2)[0]) == ["vip_promote_0"]
 
 
-def test_without_marks_a_graph_stays_what_it_is():
+def test_graph_is_unchanged_without_marks():
     whole = graph((action(1, "start", "vip"), ()))
     assert withhold(whole, (), 2) == (whole, ())
     assert withhold(graph((action(1, "stop", "vip"), ())), LEFT, 2)[1] == ()
 
 
-def test_after_the_bound_a_node_stops_what_it_may_and_leaves_the_rest():
+def test_shutdown_timeout_stops_permitted_resources_and_leaves_the_rest():
     """A stop that fails blocks without fencing, and the cluster waits for it."""
     stack = group("g", dummy("a"), dummy("b"))
     cluster = running_cluster("n1", "n2", cib=cib(stack, options=option("shutdown-escalation", "5s")))

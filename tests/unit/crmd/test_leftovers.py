@@ -1,4 +1,4 @@
-"""What is kept by the name of a resource goes with its failures, and all of it once the resource is gone."""
+"""Cleanup of the history, fail counts and promotion scores of failed and deleted resources."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def with_a_resource_that_can_not_be_stopped() -> Stage:
     return cluster
 
 
-def test_a_deleted_resource_is_cleaned_up_by_name_and_it_is_told_what_may_still_run() -> None:
+def test_cleanup_of_a_deleted_resource_reports_where_it_may_still_run() -> None:
     cluster = with_a_resource_that_can_not_be_stopped()
     node = cluster.where("old")[0]
     assert forgotten(cluster, CleanupResource(5, "old")) == (
@@ -55,12 +55,12 @@ def test_a_deleted_resource_is_cleaned_up_by_name_and_it_is_told_what_may_still_
     assert 'id="kept"' in document(cluster)
 
 
-def test_a_cleanup_of_everything_names_what_is_forgotten_for_good() -> None:
+def test_full_cleanup_names_the_orphans_that_it_clears() -> None:
     text = forgotten(with_a_resource_that_can_not_be_stopped(), CleanupResource(5))
     assert text.startswith("everything was cleaned up and will be probed again; old is no longer configured")
 
 
-def test_a_cleanup_of_everything_does_not_lose_sight_of_what_runs_and_is_to_be_stopped() -> None:
+def test_full_cleanup_keeps_active_orphans_that_will_be_stopped() -> None:
     """In maintenance the cluster may not stop it yet; forgotten, it would run on beside the next one of that name."""
     cluster = Stage("n1", "n2", cib=cib(dummy("old") + dummy("kept")))
     cluster.boot(*cluster.names)
@@ -79,7 +79,7 @@ def test_a_cleanup_of_everything_does_not_lose_sight_of_what_runs_and_is_to_be_s
     assert cluster.where("old") == []
 
 
-def test_counts_and_promotion_scores_go_with_a_name_that_nothing_has_any_more() -> None:
+def test_orphan_fail_counts_and_promotion_scores_are_removed() -> None:
     cluster = Stage("n1", "n2", cib=cib(dummy("kept")))
     cluster.boot(*cluster.names)
     cluster.install(*cluster.names)
@@ -104,12 +104,12 @@ def _id(name: str) -> str:
     return "status-n1-" + name.replace("#", ".").replace(":", ".")
 
 
-def test_a_name_that_was_never_there_is_told_as_such() -> None:
+def test_unknown_resource_name_is_reported() -> None:
     cluster = with_a_resource_that_can_not_be_stopped()
     assert forgotten(cluster, CleanupResource(5, "other")) == "nothing to clean up for other"
 
 
-def test_the_last_failure_goes_with_the_count_and_nothing_else() -> None:
+def test_only_last_failure_is_cleared_with_the_fail_count() -> None:
     world = held("n1")
     world.write(world.view.member_joined("n1"))
     operation = Operation("a", AgentName("ocf", "pacekeeper", "Dummy"), "start", 0, 9, {}, transition_key="1:1:0:u")
@@ -123,7 +123,7 @@ def test_the_last_failure_goes_with_the_count_and_nothing_else() -> None:
     assert clear_last_failure(world.view, "n1", "a") == []
 
 
-def test_a_cleanup_by_name_that_meets_a_deletion_gives_up_only_what_the_cluster_would_not_stop() -> None:
+def test_cleanup_during_deletion_drops_only_resources_that_will_not_be_stopped() -> None:
     for option, is_kept in ((("batch-limit", "0"), True), (("stop-orphan-resources", "false"), False)):
         cluster = Stage("n1", "n2", cib=cib(dummy("old") + dummy("kept")))
         cluster.boot(*cluster.names)

@@ -1,4 +1,4 @@
-"""The classic files on disk: what the import reads, and what `python -m crmd` says about them."""
+"""Reading classic Heartbeat files for the import, and checking them with `python -m crmd`."""
 
 import subprocess
 import sys
@@ -64,14 +64,14 @@ def test_no_haresources_means_nothing_to_import(config: Path) -> None:
     assert read_plan(config, ha_cf) is None
 
 
-def test_errors_of_ha_cf_are_told_with_their_lines(config: Path) -> None:
+def test_ha_cf_errors_include_line_numbers(config: Path) -> None:
     with (config / "ha.cf").open("a") as file:
         file.write("deadtime soon\n")
     with pytest.raises(HaCfUnusable, match=r"ha\.cf:12.*soon"):
         read_ha_cf_in_subprocess(config, "node1.example.com")
 
 
-def test_errors_of_haresources_refuse_the_import(config: Path) -> None:
+def test_haresources_errors_prevent_the_import(config: Path) -> None:
     (config / "haresources").write_text("node1.example.com Filesystem::x\n")
     ha_cf = read_ha_cf_in_subprocess(config, "node1.example.com")
     with pytest.raises(ImportRefused, match=r"haresources:1: error: invalid arguments for Filesystem"):
@@ -92,7 +92,7 @@ def test_a_check_of_good_files_is_silent(config: Path) -> None:
     assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
-def test_a_check_tells_every_problem_and_ends_with_78(config: Path) -> None:
+def test_check_reports_every_problem_and_exits_with_78(config: Path) -> None:
     (config / "haresources").write_text("node1.example.com Filesystem::x\nnode9 web\n")
     (config / "state" / "cib").mkdir(parents=True)
     (config / "state" / "cib" / "cib.xml").write_text("<cib>\n<configuration>\n")
@@ -103,7 +103,7 @@ def test_a_check_tells_every_problem_and_ends_with_78(config: Path) -> None:
     assert "cib.xml:" in done.stderr
 
 
-def test_a_cib_that_breaks_the_grammar_is_told_with_its_line(config: Path) -> None:
+def test_cib_schema_violation_includes_the_line_number(config: Path) -> None:
     (config / "state" / "cib").mkdir(parents=True)
     (config / "state" / "cib" / "cib.xml").write_text(
         '<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0">\n<configuration>\n'

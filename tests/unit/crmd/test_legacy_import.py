@@ -1,4 +1,4 @@
-"""haresources and ha.cf as the first content of a CIB."""
+"""Conversion of haresources and ha.cf to an initial CIB."""
 
 # ruff: noqa: E501 (the rows of the table are read as lines)
 
@@ -71,19 +71,19 @@ def test_without_a_stonith_line_the_shared_filesystem_is_named_in_a_warning() ->
     assert "two nodes can mount fs_var_www_html (/dev/sdb1) at the same time" in warning
 
 
-def test_a_script_of_resource_d_goes_before_one_of_init_d_and_gets_its_arguments_by_position() -> None:
+def test_resource_d_takes_precedence_over_init_d_and_gets_positional_arguments() -> None:
     (group,) = imported("node1.example.com web::one::two httpd\n").groups
     assert [member.agent for member in group.members] == ["heartbeat:web", "lsb:httpd"]
     assert group.members[0].parameters == (("1", "one"), ("2", "two"))
 
 
-def test_a_classic_door_to_an_ocf_agent_is_replaced_by_the_agent_unless_the_script_is_there() -> None:
+def test_classic_wrapper_maps_to_its_ocf_agent_unless_the_script_exists() -> None:
     (group,) = imported("node1.example.com apache::/etc/apache2/apache2.conf\n").groups
     assert group.members[0].agent == "ocf:heartbeat:apache"
     assert group.members[0].parameters == (("configfile", "/etc/apache2/apache2.conf"),)
 
 
-def test_a_delay_does_not_wait_in_its_monitor_and_has_time_to_wait_otherwise() -> None:
+def test_delay_agent_gets_no_monitor_delay_and_sufficient_timeouts() -> None:
     (group,) = imported("node1.example.com Delay::90\n").groups
     delay = group.members[0]
     assert delay.agent == "ocf:heartbeat:Delay"
@@ -100,20 +100,20 @@ def test_the_one_argument_of_sendarp_holds_both_parameters_of_the_agent() -> Non
     assert dict(group.members[0].parameters) == {"ip": "10.0.0.9", "nic": "eth0"}
 
 
-def test_an_ipv6_address_is_run_by_the_agent_for_addresses() -> None:
+def test_ipv6_address_uses_the_virtual_ip_agent() -> None:
     (group,) = imported("node1.example.com IPv6addr::2001:db8::9/64/eth0\n").groups
     assert group.members[0].agent == "ocf:pacekeeper:IPaddr2"
     assert dict(group.members[0].parameters) == {"ip": "2001:db8::9", "cidr_netmask": "64", "nic": "eth0"}
 
 
-def test_a_service_without_a_script_is_the_unit_of_that_name() -> None:
+def test_service_without_a_script_maps_to_a_systemd_unit() -> None:
     plan = imported("node1.example.com nginx\n")
     assert plan.groups[0].members[0].agent == "systemd:nginx"
     assert "was not found" not in plan.warnings[0]
     assert "script 'nginx' was not found" in imported("node1.example.com nginx::argument\n").warnings[0]
 
 
-def test_a_script_that_is_nowhere_is_imported_with_a_warning_that_names_the_line() -> None:
+def test_missing_script_is_imported_with_a_warning() -> None:
     plan = imported("# services\nnode1.example.com nowhere\n")
     assert plan.groups[0].members[0].agent == "lsb:nowhere"
     assert plan.warnings[0].startswith("/etc/ha.d/haresources:2: warning: script 'nowhere' was not found")
@@ -136,7 +136,7 @@ def test_every_part_of_an_address_has_its_parameter() -> None:
     }
 
 
-def test_stonith_lines_become_devices_and_switch_fencing_on() -> None:
+def test_stonith_lines_become_devices_and_enable_fencing() -> None:
     plan = imported(
         WEB,
         stonith=(
@@ -169,7 +169,7 @@ def test_stonith_lines_become_devices_and_switch_fencing_on() -> None:
         ),
     ],
 )
-def test_plugins_that_no_fence_agent_replaces_stay_what_they_are(line: str, parameters: dict[str, str]) -> None:
+def test_plugins_without_an_equivalent_fence_agent_are_kept(line: str, parameters: dict[str, str]) -> None:
     (device,) = imported(WEB, stonith=(("stonith_host", "*", *line.split()),)).devices
     assert (device.type, dict(device.parameters)) == (line.split()[0], parameters)
 
@@ -188,14 +188,14 @@ STONITH_MALFORMED = [
 
 
 @pytest.mark.parametrize(("line", "expected"), STONITH_MALFORMED)
-def test_a_stonith_line_that_makes_no_device_refuses_the_import(line: str, expected: str) -> None:
+def test_invalid_stonith_line_prevents_the_import(line: str, expected: str) -> None:
     with pytest.raises(ImportRefused) as caught:
         imported(WEB, stonith=(tuple(line.split()),))
     assert str(caught.value).startswith(f"/etc/ha.d/ha.cf:1: error: {expected}")
     assert "secret" not in str(caught.value)
 
 
-def test_a_node_that_ha_cf_does_not_have_is_refused_with_its_line() -> None:
+def test_node_missing_from_ha_cf_is_rejected_with_the_line_number() -> None:
     with pytest.raises(ImportRefused) as caught:
         imported("\nnode3.example.com httpd\n")
     assert str(caught.value).startswith(
@@ -203,7 +203,7 @@ def test_a_node_that_ha_cf_does_not_have_is_refused_with_its_line() -> None:
     )
 
 
-def test_the_request_is_well_formed_and_quotes_what_has_to_be_quoted() -> None:
+def test_request_is_well_formed_and_escaped() -> None:
     plan = imported('node1.example.com web::a"b<c>&d\n')
     (request,) = requests(plan)
     configuration = ElementTree.fromstring(request.xml)
@@ -213,7 +213,7 @@ def test_the_request_is_well_formed_and_quotes_what_has_to_be_quoted() -> None:
     assert len(ids) == len(set(ids))
 
 
-def test_scripts_are_found_where_the_classic_heartbeat_looks(tmp_path: Path) -> None:
+def test_scripts_are_found_in_the_classic_search_path(tmp_path: Path) -> None:
     for directory, name, mode in (("resource.d", "web", 0o755), ("init.d", "web", 0o755), ("init.d", "plain", 0o644)):
         path = tmp_path / directory / name
         path.parent.mkdir(exist_ok=True)

@@ -1,4 +1,4 @@
-"""Work in a thread of its own: in its order, and the event loop goes on meanwhile."""
+"""The worker thread runs jobs in order without blocking the event loop."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from crmd.daemon.worker_thread import WorkerThread
 
 
-def test_results_and_errors_come_in_the_order_of_the_work_into_the_event_loop() -> None:
+def test_results_and_errors_reach_the_event_loop_in_order() -> None:
     heard: list[object] = []
 
     async def scenario() -> None:
@@ -40,7 +40,7 @@ def test_results_and_errors_come_in_the_order_of_the_work_into_the_event_loop() 
     assert [str(what) for what in heard] == ["True", "[Errno 28] full", "True"]
 
 
-def test_who_does_not_wait_any_more_is_told_nothing() -> None:
+def test_cancelled_caller_receives_no_result() -> None:
     async def scenario() -> None:
         thread = WorkerThread("test")
         may_end = threading.Event()

@@ -1,4 +1,4 @@
-"""no-quorum-policy=fence: who is cut off from quorum resets itself, and nobody else does."""
+"""With no-quorum-policy=fence, only nodes that are partitioned from the quorum reset themselves."""
 
 import pytest
 
@@ -14,7 +14,7 @@ def reset(cluster: Stage) -> list[str]:
     return sorted(line.split()[1] for line in cluster.trace if " reset: " in line)
 
 
-def test_all_members_of_a_part_that_is_cut_off_reset_themselves() -> None:
+def test_all_members_of_a_minority_partition_reset_themselves() -> None:
     cluster = running_cluster("n1", "n2", "n3", "n4", "n5", cib=cib(*STACK, stonith=True, options=FENCE))
     cluster.fence_ok = False
     cluster.install("n1", "n2", lost=("n3", "n4", "n5"))
@@ -23,7 +23,7 @@ def test_all_members_of_a_part_that_is_cut_off_reset_themselves() -> None:
 
 
 @pytest.mark.parametrize(("stonith", "more"), [(False, ""), (True, option("maintenance-mode", "true"))])
-def test_not_without_fencing_nor_in_maintenance(stonith: bool, more: str) -> None:
+def test_no_reset_without_fencing_or_in_maintenance_mode(stonith: bool, more: str) -> None:
     cluster = three(stonith=stonith, options=FENCE + more)
     cluster.install("n1", lost=("n2", "n3"))
     assert reset(cluster) == []
@@ -46,7 +46,7 @@ def test_the_last_node_stops_its_services_when_the_others_were_shut_down() -> No
     assert ([machine.name for machine in cluster.live()], cluster.where("a")) == (["n1"], [])
 
 
-def test_one_of_two_may_wait_for_its_arbiter() -> None:
+def test_node_in_a_two_node_cluster_may_wait_for_the_arbiter() -> None:
     cluster = two(stonith=True, options=FENCE)
     cluster.quorum_of = lambda _: Quorum(False, "none", 1, 2, config_writes=False)
     cluster.install("n1", lost=("n2",))

@@ -1,4 +1,4 @@
-"""Whole controllers where a collector counts, and limits for others that do not go by the clock."""
+"""Controllers in clusters large enough to use a vote collector, and timeouts that allow for local stalls."""
 
 from crmd.messages import FenceHistory
 from crmd.timers import Timers
@@ -12,7 +12,7 @@ def eight():
     return running_cluster(*NAMES, cib=cib(*STACK, stonith=True))
 
 
-def test_a_dc_that_hangs_and_was_the_collector_is_followed_by_one_other():
+def test_hung_dc_that_collected_votes_gets_exactly_one_successor():
     cluster = eight()
     cluster.stall_controller("n1")
     cluster.run(7000)
@@ -30,7 +30,7 @@ def test_a_controller_that_starts_within_a_view_joins_without_an_election():
     everything_runs_once(cluster)
 
 
-def test_a_member_that_comes_later_gets_the_history_of_fencing():
+def test_late_member_receives_the_fencing_history():
     cluster = eight()
     cluster.crash_and_view("n4")
     cluster.run(1100)
@@ -45,7 +45,7 @@ def test_a_member_that_comes_later_gets_the_history_of_fencing():
     assert [record.target for record in cluster.answers[-1][-1].records] == ["n4"]
 
 
-def test_a_limit_whose_timer_came_late_is_put_off_and_not_for_ever():
+def test_late_timer_extends_the_timeout_up_to_a_limit():
     timers, now = Timers(), 1000
     timers.record(SetTimer("limit", now))
     assert timers.postpone("limit", now + 50) is None

@@ -1,4 +1,4 @@
-"""What a node left running when its software was stopped is started nowhere else, however soon the DC rests."""
+"""Resources left running by a stopping node stay protected even if the DC becomes idle before the node leaves."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def maintain(cluster: Stage, value: str) -> None:
 
 
 @pytest.mark.parametrize("stays_ms", [1, 500])
-def test_the_mark_outlives_the_moment_in_which_the_node_may_leave_and_is_still_there(stays_ms: int) -> None:
+def test_mark_persists_between_shutdown_permission_and_departure(stays_ms: int) -> None:
     cluster = two()
     assert cluster.where("b") == ["n2"]
     maintain(cluster, "true")

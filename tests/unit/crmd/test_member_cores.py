@@ -1,4 +1,4 @@
-"""The member's small cores: results on their way, requests to lrmd, stopping by itself."""
+"""A member's result delivery, executor requests and local resource stops."""
 
 from crmd.events import ToExecutor, ToHeartbeat
 from crmd.member.executor_requests import Ending, ExecutorRequests
@@ -70,13 +70,13 @@ class TestRecorder:
         self.recorder.recorded((result_key(good),))
         assert take(self.outbox)[0] == ToExecutor(Acknowledge(4))
 
-    def test_results_are_told_in_the_order_in_which_they_came(self) -> None:
+    def test_results_are_sent_in_arrival_order(self) -> None:
         for call_id in (3, 1, 2):
             self.recorder.keep(finished(call_id), T0)
 
         assert [result.call_id for result in self.recorder.unrecorded()] == [3, 1, 2]
 
-    def test_a_word_about_a_result_that_is_not_open_changes_nothing(self) -> None:
+    def test_acknowledgement_of_an_unknown_result_is_ignored(self) -> None:
         self.recorder.recorded((ResultKey(9, 0, 0, 1),))
         assert take(self.outbox) == []
 
@@ -90,7 +90,7 @@ class TestOpenOrders:
         self.orders.execute(Order(STAMP, of))
         take(self.outbox)
 
-    def test_an_orders_result_is_kept_for_the_cib(self) -> None:
+    def test_request_result_is_kept_for_the_cib(self) -> None:
         self.order(operation())
 
         assert self.orders.in_flight() == (operation(),)
@@ -98,13 +98,13 @@ class TestOpenOrders:
         assert take(self.outbox) == []
         assert self.orders.in_flight() == ()
 
-    def test_a_refused_order_is_told_to_the_dc_with_the_reason(self) -> None:
+    def test_rejected_request_is_reported_to_the_dc_with_the_reason(self) -> None:
         self.order(operation())
 
         assert not self.orders.refused(Refused(1, "stale"))
         assert take(self.outbox) == [TellDc(OrderDone("1:3:0:u", "refused", "stale"))]
 
-    def test_the_end_of_a_recurring_operation_is_answered_without_a_result_for_the_cib(self) -> None:
+    def test_cancellation_is_confirmed_without_a_cib_result(self) -> None:
         self.orders.cancel(CancelOrder(STAMP, "5:3:0:u", "a", "monitor", 10_000))
         take(self.outbox)
         result = finished(1, operation("a", "monitor", 10_000), status=OperationStatus.CANCELLED, request=1)
@@ -118,14 +118,14 @@ class TestOpenOrders:
         assert self.orders.finished(finished(1, operation(action="notify"), request=1)) is Ending.ANSWERED
         assert take(self.outbox) == [TellDc(OrderDone("1:3:0:u", "done")), ToExecutor(Acknowledge(1))]
 
-    def test_forgetting_is_answered_with_its_error(self) -> None:
+    def test_failed_resource_deletion_returns_its_error(self) -> None:
         self.orders.forget(ForgetOrder(STAMP, "6:3:0:u", "a"))
         take(self.outbox)
 
         self.orders.forgotten(Forgotten(1, "a", "busy"))
         assert take(self.outbox) == [TellDc(OrderDone("6:3:0:u", "failed", "busy"))]
 
-    def test_what_a_new_lrmd_does_not_know_was_lost_and_the_dc_is_told(self) -> None:
+    def test_requests_unknown_to_a_new_lrmd_are_reported_as_lost(self) -> None:
         self.order(operation("a", key="1:3:0:u"))
         self.order(operation("b", key="2:3:0:u"))
         running = ResourceState("b", AGENT, (), (), (operation("b", key="2:3:0:u"),), unknown=False)
@@ -137,7 +137,7 @@ class TestOpenOrders:
         ]
         assert [each.resource for each in self.orders.in_flight()] == ["b"]
 
-    def test_what_was_ordered_after_the_hello_that_a_slow_lrmd_answers_is_still_open(self) -> None:
+    def test_request_sent_during_a_slow_handshake_stays_pending(self) -> None:
         self.order(operation("a", key="1:3:0:u"))
         self.orders.greeted()
         self.order(operation("b", key="2:3:0:u"))
@@ -149,7 +149,7 @@ class TestOpenOrders:
         ]
         assert [each.resource for each in self.orders.in_flight()] == ["b"]
 
-    def test_the_result_that_a_new_lrmd_tells_without_the_request_ends_the_order(self) -> None:
+    def test_result_from_a_new_lrmd_completes_the_request_without_its_id(self) -> None:
         self.order(operation("b"))
         self.orders.table(
             ResourceTable((ResourceState("b", AGENT, (), (), (operation("b"),), unknown=False),), (), None)
@@ -159,7 +159,7 @@ class TestOpenOrders:
         assert self.orders.finished(lost) is Ending.HISTORY
         assert self.orders.in_flight() == ()
 
-    def test_a_new_controller_learns_what_is_in_flight_from_lrmd(self) -> None:
+    def test_new_controller_gets_in_flight_operations_from_lrmd(self) -> None:
         running = ResourceState("b", AGENT, (), (), (operation("b"),), unknown=False)
         self.orders.table(ResourceTable((running,), (), None))
 
@@ -167,7 +167,7 @@ class TestOpenOrders:
         self.orders.finished(finished(1, operation("b")))
         assert self.orders.in_flight() == ()
 
-    def test_each_of_a_nodes_own_stops_is_in_flight_until_its_own_result(self) -> None:
+    def test_each_local_stop_is_in_flight_until_its_result(self) -> None:
         stops = tuple(operation(name, "stop", key=LOCAL_STOP_KEY) for name in "ab")
         states = tuple(ResourceState(stop.resource, AGENT, (), (), (stop,), unknown=False) for stop in stops)
         self.orders.table(ResourceTable(states, (), None))
@@ -181,19 +181,19 @@ class TestOpenOrders:
 
         assert self.orders.in_flight() == ()
 
-    def test_the_result_of_an_operation_of_ones_own_is_known_as_such(self) -> None:
+    def test_result_of_a_local_operation_is_identified_as_local(self) -> None:
         self.orders.local(local_stamp("n1"), operation(action="stop"))
 
         assert self.orders.finished(finished(1, operation(action="stop"), request=1)) is Ending.OWN
 
-    def test_an_operation_of_ones_own_that_lrmd_refuses_is_no_matter_of_the_dcs(self) -> None:
+    def test_rejected_local_operation_is_not_reported_to_the_dc(self) -> None:
         self.orders.local(local_stamp("n1"), operation(action="stop"))
         take(self.outbox)
 
         assert self.orders.refused(Refused(1, "no")) == "a"
         assert take(self.outbox) == []
 
-    def test_ones_own_orders_name_no_view(self) -> None:
+    def test_local_requests_have_no_view(self) -> None:
         self.orders.local(local_stamp("n1"), operation(action="stop"))
         (effect,) = take(self.outbox)
 
@@ -216,7 +216,7 @@ class TestStopping:
         orders = [effect.message for effect in take(self.outbox) if isinstance(effect, ToExecutor)]
         return [order.operation.resource for order in orders if isinstance(order, Execute)]
 
-    def test_what_was_started_last_is_stopped_first_and_one_at_a_time(self) -> None:
+    def test_resources_stop_sequentially_in_reverse_start_order(self) -> None:
         active = self.started("a", "b")
 
         self.stop.begin("no view")
@@ -226,7 +226,7 @@ class TestStopping:
         self.stop.finished(done)
         assert self.ordered() == ["a"]
 
-    def test_a_stop_that_fails_is_named_at_the_end_and_does_not_keep_the_rest(self) -> None:
+    def test_failed_stop_is_reported_and_does_not_block_other_stops(self) -> None:
         active = self.started("a", "b")
         self.stop.begin("no view")
         failed = finished(9, operation("b", "stop"), code=1)
@@ -242,13 +242,13 @@ class TestStopping:
             EverythingStopped(("b",), may_go_on=False),
         ]
 
-    def test_what_others_know_of_may_go_on_and_is_no_reason_to_reset_the_node(self) -> None:
+    def test_resources_known_to_peers_may_keep_running_without_a_reset(self) -> None:
         self.started("a", "b")
         self.stop.begin("it takes too long", frozenset(("a", "b")))
 
         assert take(self.outbox) == [EverythingStopped((), may_go_on=True)]
 
-    def test_with_nothing_active_it_is_over_at_once(self) -> None:
+    def test_stop_completes_immediately_without_active_resources(self) -> None:
         self.started()
         self.stop.begin("no view")
         assert take(self.outbox) == [EverythingStopped((), may_go_on=False)]
@@ -270,13 +270,13 @@ class TestStopping:
 
         assert (stop.action, stop.parameters, stop.timeout_ms) == ("stop", {"ip": "10.0.0.1"}, 90_000)
 
-    def test_a_probe_that_finds_nothing_makes_nothing_active(self) -> None:
+    def test_negative_probe_does_not_mark_the_resource_active(self) -> None:
         active = self.started("a")
         active.finished(finished(5, operation("a", "monitor"), code=7))
 
         assert active.names() == ()
 
-    def test_a_guest_is_awaited_until_a_dc_has_ordered_what_answers_for_it(self) -> None:
+    def test_incoming_migration_is_tracked_until_a_dc_request_resolves_it(self) -> None:
         def done(action, key="1:3:0:u", **meta):
             named = {f"CRM_meta_{name}": value for name, value in meta.items()}
             made = Operation("vm", AGENT, action, 0, 1000, {}, named, transition_key=key)
@@ -291,14 +291,14 @@ class TestStopping:
         assert done("stop", may_arrive_from="n2") == ("vm",)
         assert done("stop") == ()
 
-    def test_a_promoted_instance_stays_one_when_its_monitor_is_cancelled(self) -> None:
+    def test_instance_stays_promoted_when_its_monitor_is_cancelled(self) -> None:
         active = ActiveResources()
         active.finished(finished(1, operation("db", "monitor"), code=8))
         active.finished(finished(0, operation("db", "monitor", 10_000), status=OperationStatus.CANCELLED))
 
         assert active.services() == (("db", True),)
 
-    def test_a_failed_stop_is_named_until_one_succeeds(self) -> None:
+    def test_failed_stop_is_reported_until_a_stop_succeeds(self) -> None:
         active = self.started("a", "b")
         active.finished(finished(5, operation("a", "stop"), code=1))
         assert active.stop_failed() == ("a",)

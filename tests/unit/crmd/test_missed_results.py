@@ -1,4 +1,4 @@
-"""Results that came while their node joined another DC."""
+"""Operation results that arrive while their node joins a new DC."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Counting:
         pass
 
 
-def test_a_failure_is_in_the_history_of_a_node_that_the_dc_knew_nothing_of() -> None:
+def test_failure_is_recorded_for_a_node_unknown_to_the_dc() -> None:
     """The DC has taken over a configuration without status. What it writes first is the node's own table."""
     world, outbox = held("n1"), DcOutbox()
     state = ResourceState("a", AGENT, (result(3), result(4, "monitor", 0, 1000)), (), (), unknown=False)
@@ -47,7 +47,7 @@ def written(world, outbox) -> int:
     return len(writes)
 
 
-def test_a_result_that_was_left_out_at_the_join_gets_no_place_when_it_comes_again() -> None:
+def test_result_omitted_at_the_join_is_not_recorded_when_resent() -> None:
     """It would stand for the probe that has to find what was started by hand."""
     world, outbox, stop = held("n1"), DcOutbox(), result(4, "stop")
     table = ResourceTable((ResourceState("a", AGENT, (), (), (), unknown=True),), (), None)
@@ -62,7 +62,7 @@ def test_a_result_that_was_left_out_at_the_join_gets_no_place_when_it_comes_agai
     assert not world.view.history("n1", "a")
 
 
-def test_a_result_of_an_earlier_life_that_comes_after_the_join_is_only_counted() -> None:
+def test_late_result_from_an_earlier_incarnation_is_only_counted() -> None:
     world, outbox = held("n1"), DcOutbox()
     intake = ResultIntake(outbox, world.view, no_routes(), Counting())
     world.write(world.view.member_joined("n1"))

@@ -1,4 +1,4 @@
-"""The nightly drill is done once in a cluster, whoever is DC."""
+"""The nightly drill runs once per cluster, even if the DC changes."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Cluster:
         return msgspec.json.decode((self.directory / "given").read_bytes())
 
 
-def test_it_is_done_once_and_the_next_dc_compares_with_it(tmp_path):
+def test_drill_runs_once_and_the_next_dc_compares_with_its_result(tmp_path):
     it = Cluster(tmp_path)
     assert (it.at(-1), it.at(0), it.at(1)) == ([], ["n1"], ["n1"])
     assert (it.given(), it.told[0][1]) == (None, "a risk: it is worse")
@@ -73,16 +73,16 @@ def test_it_is_done_once_and_the_next_dc_compares_with_it(tmp_path):
 
 
 @pytest.mark.parametrize(("minutes", "told"), [(170, ["n1"]), (190, [])])
-def test_one_that_was_missed_is_made_up_for(tmp_path, minutes, told):
+def test_missed_drill_runs_later(tmp_path, minutes, told):
     save_drill_result(tmp_path / "n2", Drilled(int(TIME.timestamp()) - 86400, "n2", (0, 1), ()))
     assert Cluster(tmp_path, began=TIME + timedelta(minutes=5)).at(minutes) == told
 
 
-def test_a_new_cluster_has_missed_none(tmp_path):
+def test_new_cluster_has_no_missed_drill(tmp_path):
     assert Cluster(tmp_path, began=TIME + timedelta(minutes=5)).at(6) == []
 
 
-def test_it_waits_for_quorum_and_a_while_for_rest(tmp_path):
+def test_drill_waits_for_quorum_and_briefly_for_an_idle_cluster(tmp_path):
     it = Cluster(tmp_path)
     it.quorate = False
     assert it.at(0) == []
@@ -90,12 +90,12 @@ def test_it_waits_for_quorum_and_a_while_for_rest(tmp_path):
     assert (it.at(29), it.at(30)) == ([], ["n1"])
 
 
-def test_it_can_be_switched_off(tmp_path):
+def test_drill_can_be_disabled(tmp_path):
     assert Cluster(tmp_path, option("drill-time", "never")).at(0) == []
 
 
 @pytest.mark.parametrize("kept", [b"{", msgspec.json.encode(Drilled(1 << 40, "n1", (0, 1), ()))])
-def test_an_earlier_version_a_damaged_file_and_a_wrong_clock_do_not_keep_it_from_being_done(tmp_path, kept):
+def test_drill_runs_despite_an_older_version_corrupt_file_or_wrong_clock(tmp_path, kept):
     (tmp_path / "n1").mkdir()
     (tmp_path / "n1" / FILE).write_bytes(kept)
     it = Cluster(tmp_path)
@@ -103,7 +103,7 @@ def test_an_earlier_version_a_damaged_file_and_a_wrong_clock_do_not_keep_it_from
     assert (it.at(0), it.at(1), it.given()) == (["n1"], ["n1"], None)
 
 
-def test_one_that_fails_is_logged_once_and_has_given_way(tmp_path):
+def test_drill_runs_at_low_priority_and_its_failure_is_logged_once(tmp_path):
     it = Cluster(tmp_path, script="cat >/dev/null; echo niceness $(nice) >&2; exit 1")
     assert (it.at(0), it.at(1)) == ([], [])
     assert [each.text for each in it.notes] == ["the nightly drill could not be run: niceness 19"]

@@ -1,4 +1,4 @@
-"""A user who takes all that he can get of the controller's socket, and the others, who notice nothing."""
+"""A user who exhausts a quota on the controller's socket does not affect other users."""
 
 import asyncio
 import os
@@ -108,7 +108,7 @@ def asked_by_reader(node: Node) -> str:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
-def test_who_holds_all_connections_he_can_get_is_told_so_and_root_notices_nothing(node: Logged) -> None:
+def test_user_at_the_connection_limit_is_rejected_and_root_is_unaffected(node: Logged) -> None:
     def body() -> None:
         with holding(node, CONNECTIONS_MAX + 3) as pid:
             for _ in range(20):
@@ -131,7 +131,7 @@ def test_who_holds_all_connections_he_can_get_is_told_so_and_root_notices_nothin
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
-def test_connections_without_a_word_make_room_after_a_while(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_silent_connections_are_evicted_after_a_delay(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("crmd.serving.quotas.SILENT_S", 0.0)
 
     def body() -> None:
@@ -154,7 +154,7 @@ def answer(connection: BlockingConnection, timeout_s: float = 10) -> ClientReply
 
 
 @pytest.mark.usefixtures("limited")
-def test_a_refused_tool_of_the_released_version_gets_the_answer_to_its_request(node: Logged) -> None:
+def test_rejection_is_sent_as_a_reply_to_released_clients(node: Logged) -> None:
     """It heeds no answer but the one of its number."""
 
     def body() -> None:
@@ -172,7 +172,7 @@ def test_a_refused_tool_of_the_released_version_gets_the_answer_to_its_request(n
 
 
 @pytest.mark.usefixtures("limited")
-def test_answers_that_a_user_does_not_read_take_a_bounded_room(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unread_replies_use_bounded_memory(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
     size, count = 4 * 1024 * 1024, 40
     monkeypatch.setattr(node.replica, "read", lambda _query, _user: bytes(size))
 
@@ -205,7 +205,7 @@ def test_answers_that_a_user_does_not_read_take_a_bounded_room(node: Logged, mon
 
 
 @pytest.mark.usefixtures("limited")
-def test_requests_of_connections_that_are_gone_count_until_they_are_answered(node: Logged) -> None:
+def test_requests_from_closed_connections_count_until_answered(node: Logged) -> None:
     def body() -> None:
         for _ in range(OPEN_OF_ONE_MAX // MAX_OUTSTANDING):
             waits = [WaitIdle(number, 1000) for number in range(1, MAX_OUTSTANDING + 1)]
@@ -220,7 +220,7 @@ def test_requests_of_connections_that_are_gone_count_until_they_are_answered(nod
 
 
 @pytest.mark.usefixtures("limited")
-def test_of_one_user_one_large_request_is_in_memory_at_a_time(node: Logged) -> None:
+def test_only_one_large_request_per_user_is_in_memory(node: Logged) -> None:
     large = ApplyCib(1, (Request("create", "resources", xml=bytes(LARGE_BYTES * 8)),))
 
     def body() -> None:
@@ -238,7 +238,7 @@ def test_of_one_user_one_large_request_is_in_memory_at_a_time(node: Logged) -> N
     node.run(body)
 
 
-def test_a_defect_at_the_door_ends_that_connection_alone(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_internal_error_on_accept_closes_only_that_connection(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
     def body() -> None:
         with monkeypatch.context() as patched:
             patched.setattr("crmd.serving.listener.program_at", lambda _: 1 // 0)
@@ -250,7 +250,7 @@ def test_a_defect_at_the_door_ends_that_connection_alone(node: Logged, monkeypat
     assert [type(error) for error in node.defects] == [ZeroDivisionError]
 
 
-def test_a_flood_on_one_connection_leaves_others_their_turn(node: Logged) -> None:
+def test_flooding_connection_does_not_starve_others(node: Logged) -> None:
     async def scenario() -> int:
         async with await node.api.listen(node.directories.crmd_socket):
             reader, writer = await asyncio.open_unix_connection(str(node.directories.crmd_socket))

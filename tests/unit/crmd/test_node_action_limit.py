@@ -1,9 +1,9 @@
-"""node-action-limit counts what is in flight on a node, whoever ordered it."""
+"""node-action-limit includes all actions in flight on a node, whichever DC requested them."""
 
 from tests.unit.options.carried_out import AGENT, TRUE, UNFENCED, Watched
 
 
-def test_what_an_earlier_dc_ordered_holds_the_place_until_it_ends() -> None:
+def test_action_from_a_previous_dc_counts_until_it_completes() -> None:
     lines = [f"primitive {name} {AGENT}; location l{name} {name} 50 n3" for name in "abc"]
     cluster = Watched("; ".join((f"{UNFENCED} node-action-limit=1", *lines)))
     cluster.results = {("n3", name, "start"): (TRUE, 6000) for name in "abc"}

@@ -1,4 +1,4 @@
-"""Each node gets a number as its id, once."""
+"""Each node is assigned a numeric ID once."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def change(cluster: Stage, *requests: Request) -> None:
     cluster.settle()
 
 
-def test_no_number_is_given_twice_whatever_becomes_of_the_configuration() -> None:
+def test_ids_are_never_reused_after_configuration_changes() -> None:
     cluster = running_cluster("n1", "n2", "n3", "n4", cib=cib(*STACK))
     assert ids(cluster) == {"n1": "1", "n2": "2", "n3": "3", "n4": "4"}
     cluster.crash_and_view("n4")
@@ -41,7 +41,7 @@ def test_no_number_is_given_twice_whatever_becomes_of_the_configuration() -> Non
     assert [element.get("id") for element in copy.objects() if element.tag == "node"] == ["1", "2", "3", "5"]
 
 
-def test_a_node_that_is_entered_under_another_id_keeps_its_state() -> None:
+def test_node_keeps_its_state_when_its_id_changes() -> None:
     cluster = Stage("n1", "n2", "n3", cib=cib(*STACK, stonith=True))
     cluster.voters = ("n1", "n2")
     cluster.boot(*cluster.names)
@@ -55,7 +55,7 @@ def test_a_node_that_is_entered_under_another_id_keeps_its_state() -> None:
     assert (states, cluster.fence_log, cluster.violations) == (3, [], [])
 
 
-def test_on_corosync_a_new_node_has_its_id_unless_another_one_is_known_by_that() -> None:
+def test_new_node_uses_its_corosync_id_unless_it_is_taken() -> None:
     document = running_cluster("n1", "n2", cib=cib(*STACK)).controller("n1").document
     numbers = NodeNumbers()
     numbers.corosync_ids = {"n1": 7, "n3": 30, "n4": 2}
@@ -67,7 +67,7 @@ def test_on_corosync_a_new_node_has_its_id_unless_another_one_is_known_by_that()
     assert [element.get("id") for element in copy.objects() if element.tag == "node"] == ["1", "2", "30", "31"]
 
 
-def test_a_node_may_be_called_by_its_id() -> None:
+def test_node_can_be_addressed_by_id() -> None:
     cluster = running_cluster("n1", "n2", cib=cib(*STACK))
     cluster.ask("n1", UpdateAttribute(1, "2", "colour", "red", "reboot"))
     cluster.run_until(lambda: bool(cluster.answers))
@@ -76,7 +76,7 @@ def test_a_node_may_be_called_by_its_id() -> None:
     assert attributes_of(cluster, "n2")["colour"] == "red"
 
 
-def test_ids_are_names_while_a_member_of_the_first_release_is_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ids_are_names_while_a_member_runs_the_first_release(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("crmd.member.follower.ABILITIES", (peer_messages.LEFT_RUNNING,))
     cluster = running_cluster("n1", "n2", cib=cib(*STACK))
     assert ids(cluster) == {"n1": "n1", "n2": "n2"}

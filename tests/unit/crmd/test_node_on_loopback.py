@@ -1,4 +1,4 @@
-"""One real node on loopback: all its processes, a haresources, and what happens when each process is killed."""
+"""A real node on loopback that runs resources from haresources while each daemon is killed in turn."""
 
 import contextlib
 import os
@@ -151,7 +151,7 @@ def is_gone(pid: int) -> bool:
     return not Path(f"/proc/{pid}").exists()
 
 
-def test_haresources_runs_and_no_death_of_crmd_or_lrmd_restarts_it(node: Node) -> None:
+def test_resources_survive_crmd_and_lrmd_crashes(node: Node) -> None:
     with Client.connect(node.directories) as client:
         assert b'<group id="group_n1"' in client.query("//group")
         assert client.metadata("ocf:heartbeat:Dummy").startswith(b"<?xml")
@@ -165,7 +165,7 @@ def test_haresources_runs_and_no_death_of_crmd_or_lrmd_restarts_it(node: Node) -
     assert node.story.read_text().split() == ["start"]
 
 
-def test_the_shell_tells_later_what_the_node_did_and_why(node: Node) -> None:
+def test_crm_history_shows_actions_and_reasons(node: Node) -> None:
     def told(*words: str) -> str:
         return shell(node, "history", *words)
 
@@ -177,7 +177,7 @@ def test_the_shell_tells_later_what_the_node_did_and_why(node: Node) -> None:
     assert f"web_site_start_0 on n1 [order transition={listed[1]} " in told("transition", "log")
 
 
-def test_a_reloadable_parameter_is_taken_over_without_a_restart_and_any_other_with_one(node: Node) -> None:
+def test_only_non_reloadable_parameters_cause_a_restart(node: Node) -> None:
     story = node.directories.log / "reloading"
 
     def story_is(*actions: str) -> bool:

@@ -1,4 +1,4 @@
-"""The limit of open files holds what is promised to tools, or it is said how many there can be."""
+"""The controller raises its file descriptor limit to cover the client quotas, or logs the reduced capacity."""
 
 import errno
 import resource
@@ -34,7 +34,7 @@ def test_the_limit_is_raised_as_far_as_needed(
     assert [note.event for note in notes] == (["files.limit"] if fit < CONNECTIONS_MAX else [])
 
 
-def test_a_connection_that_finds_no_room_is_no_defect() -> None:
+def test_descriptor_exhaustion_is_not_an_internal_error() -> None:
     full = OSError(errno.EMFILE, "Too many open files")
     assert is_shortage({"message": "socket.accept() out of system resource", "exception": full, "socket": object()})
     assert not is_shortage({"message": "x", "exception": full})

@@ -1,4 +1,4 @@
-"""While another cluster manager runs on a node, this one only looks what runs."""
+"""While another cluster manager runs on any node, Pacekeeper only observes resources."""
 
 from cib.settings import set_node_attribute, set_property
 from cib.values.other_cluster_manager import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
@@ -9,13 +9,13 @@ from tests.unit.crmd.stack import attributes_of, cib, dummy, running_cluster
 from tests.unit.crmd.test_left_running import action, graph, left_in
 
 
-def test_the_mark_keeps_what_agents_noted_whatever_is_in_it():
+def test_mark_preserves_arbitrary_agent_attributes():
     noted = {"master-db": "100", "pgsql status": "a=b, c%20", "empty": ""}
     assert from_text(to_text(noted)) == noted
     assert from_text(to_text({})) == {}
 
 
-def test_only_questions_are_left_and_what_follows_upon_them():
+def test_only_read_only_actions_and_their_successors_remain():
     whole = graph(
         (action(1, "monitor", "vip"), ()),
         (action(2, "start", "vip"), (1,)),
@@ -27,7 +27,7 @@ def test_only_questions_are_left_and_what_follows_upon_them():
     assert "crm cluster engine" in passive_notice({"node2": {ENGINE: "corosync"}})
 
 
-def test_nothing_is_done_before_the_last_node_has_come_over():
+def test_resources_are_untouched_until_the_last_node_is_migrated():
     """Not even the fencing of the node on which the other one runs; its promotion scores come along."""
     pair = f'<nvpair id="mark" name="{OTHER_MANAGER}" value="master-a=7"/>'
     mark = f'<instance_attributes id="m">{pair}</instance_attributes>'
@@ -52,7 +52,7 @@ def test_nothing_is_done_before_the_last_node_has_come_over():
     assert OTHER_MANAGER not in cluster.controller("n1").document.to_bytes().decode()
 
 
-def test_a_node_that_marks_itself_can_go_and_is_not_fenced_for_it():
+def test_marked_node_leaves_without_being_fenced():
     """Not even when the maintenance ends. The mark outlasts the life that wrote it, and no other."""
     document = cib(dummy("a"), stonith=True, nodes=("n1", "n2", "n3"))
     cluster = running_cluster("n1", "n2", "n3", cib=document)

@@ -1,4 +1,4 @@
-"""A tool asks one node for what its replica of the CIB says."""
+"""Queries to the CIB replica of a specific node."""
 
 import pytest
 
@@ -28,13 +28,13 @@ def test_each_node_answers_from_its_own_replica(at: str, node: str) -> None:
     assert f'who="{node}"'.encode() in reply.xml
 
 
-def test_the_user_s_access_lists_hold_there_too(cluster: Stage) -> None:
+def test_acls_apply_on_the_queried_node(cluster: Stage) -> None:
     refused = answer(cluster, "n1", "nobody", QueryNode(2, "n2", VERSION))
     assert isinstance(refused, Failed)
     assert refused.rc == 4
 
 
-def test_what_is_wrong_with_the_question_and_a_node_that_is_away_are_told(cluster: Stage) -> None:
+def test_invalid_query_and_offline_node_are_reported(cluster: Stage) -> None:
     nothing = answer(cluster, "n1", "", QueryNode(2, "n2", Request("query", xpath="//nothing")))
     assert isinstance(nothing, Failed)
     assert nothing.rc == 105
@@ -42,7 +42,7 @@ def test_what_is_wrong_with_the_question_and_a_node_that_is_away_are_told(cluste
     assert away == Failed(3, 68, "n9 is not currently a cluster member")
 
 
-def test_a_question_whose_answer_was_lost_with_the_view_does_not_wait_for_ever() -> None:
+def test_query_does_not_hang_after_a_membership_change() -> None:
     tools = Tools(incarnation=1000)
     tools.membership.view = View(1, "n1", (Member("n1", 1), Member("n2", 1)))
     tools.clients.submit(ClientAsked(7, QueryNode(2, "n2", VERSION)), Milliseconds(0))
@@ -57,7 +57,7 @@ def test_a_question_whose_answer_was_lost_with_the_view_does_not_wait_for_ever()
     assert reply.reply.rc == 75
 
 
-def test_another_operation_than_a_query_reads_only() -> None:
+def test_operations_other_than_query_cannot_write() -> None:
     it = two()
     it.give("n1", ClientAsked(1, QueryNode(2, "n2", Request("erase"))))
     it.run(200)

@@ -1,4 +1,4 @@
-"""A node that was fenced and is alive ends: it was only cut off from its disks, or the device was wrong."""
+"""A node shuts down if it survives its own fencing, as with fabric fencing or a misconfigured device."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.unit.crmd.stack import option, three
 
 @pytest.mark.parametrize("as_dc", [True, False])
 @pytest.mark.parametrize(("reaction", "expected"), [("panic", "{} reset: "), ("stop", "{} leaves; ")])
-def test_a_node_that_hears_of_its_own_end_goes(monkeypatch, reaction, expected, as_dc):
+def test_node_shuts_down_when_notified_of_its_own_fencing(monkeypatch, reaction, expected, as_dc):
     cluster = three(stonith=True, options=option("fence-reaction", reaction))
     monkeypatch.setattr(cluster, "crash_and_view", lambda _: None)
     others = [name for name in cluster.names if name != cluster.acting_dc()]

@@ -1,4 +1,4 @@
-"""Without a device: lost nodes reset themselves, and the majority waits for that, whoever leads it."""
+"""Watchdog fencing: lost nodes reset themselves, and the majority waits for the reset even if the DC changes."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def promise(cluster: Stage, names: tuple[str, ...]) -> None:
     cluster.settle()
 
 
-def test_everything_starts_once_nodes_have_promised_and_is_recovered_after_twice_the_time() -> None:
+def test_resources_start_with_armed_watchdogs_and_fail_over_after_twice_the_timeout() -> None:
     cluster = relying("n1", "n2", "n3", promises=("n1", "n2", "n3"))
     everything_runs_once(cluster)
     (victim,) = cluster.where("a")
@@ -50,7 +50,7 @@ def test_everything_starts_once_nodes_have_promised_and_is_recovered_after_twice
     everything_runs_once(cluster)
 
 
-def test_no_watchdog_counts_once_the_option_is_off() -> None:
+def test_watchdogs_are_ignored_once_the_option_is_disabled() -> None:
     cluster = relying("n1", "n2", "n3", promises=("n1", "n2", "n3"))
     assert cluster_options(cluster.controller("n1").document).values["have-watchdog"] == "true"
     off = Request("delete", xpath="//nvpair[@name='stonith-watchdog-timeout']")
@@ -60,7 +60,7 @@ def test_no_watchdog_counts_once_the_option_is_off() -> None:
     assert cluster_options(cluster.controller("n1").document).values["have-watchdog"] == "false"
 
 
-def test_a_new_dc_does_not_wait_from_the_beginning() -> None:
+def test_new_dc_does_not_restart_the_wait() -> None:
     cluster = relying(*NODES, promises=NODES)
     victim = next(name for name in cluster.names if name != cluster.acting_dc())
     for name in cluster.where("a"):
@@ -72,7 +72,7 @@ def test_a_new_dc_does_not_wait_from_the_beginning() -> None:
     everything_runs_once(cluster)
 
 
-def test_a_node_that_has_promised_nothing_is_never_taken_for_reset() -> None:
+def test_node_without_a_reported_watchdog_is_never_assumed_fenced() -> None:
     """Its watchdog is not armed, or it is of a release that does not say so."""
     cluster = relying("n1", "n2", "n3", promises=("n1", "n2", "n3"))
     (victim,) = cluster.where("a")
@@ -92,7 +92,7 @@ def quorum(votes: int, expected: int = 3) -> Quorum:
     return Quorum(majority, "majority" if majority else "none", votes, expected, config_writes=majority)
 
 
-def test_time_without_a_node_counts_while_the_same_majority_is_together() -> None:
+def test_wait_accumulates_while_the_same_majority_persists() -> None:
     seen = KnownMembership()
 
     def install(at: int, votes: int, view: View, *lost: str, expected: int = 5) -> None:
@@ -112,7 +112,7 @@ def test_time_without_a_node_counts_while_the_same_majority_is_together() -> Non
     assert seen.excluded_since("e") is None
 
 
-def test_two_nodes_never_count_on_it() -> None:
+def test_two_node_cluster_never_relies_on_watchdog_fencing() -> None:
     seen = KnownMembership()
     seen.installed(
         ViewInstalled(view(1, "a", "b"), quorum(2, 2), (), (), Milliseconds(0)), Milliseconds(1), fencing=True

@@ -1,4 +1,4 @@
-"""Programs find the CIB in Pacemaker's directory, and only what somebody put there on purpose is taken from it."""
+"""The CIB is mirrored to Pacemaker's directory. Only a deliberately restored file is imported from there."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def machine(tmp_path: Path) -> Machine:
     return Machine(tmp_path)
 
 
-def test_the_configuration_and_its_archives_are_there_and_pacemakers_come_back(machine: Machine) -> None:
+def test_cib_and_archives_are_mirrored_and_original_files_are_restored(machine: Machine) -> None:
     before = machine.files()
     machine.start()
     shown = machine.theirs / "cib.xml"
@@ -78,7 +78,7 @@ def test_the_configuration_and_its_archives_are_there_and_pacemakers_come_back(m
     assert os.listdir(machine.theirs.parent) == ["cib"]
 
 
-def test_a_machine_that_is_no_node_keeps_its_files(machine: Machine) -> None:
+def test_files_are_preserved_on_a_machine_that_is_not_a_node(machine: Machine) -> None:
     machine.mark.unlink()
     machine.restore(document("theirs", 9))
     before = machine.files()
@@ -87,7 +87,7 @@ def test_a_machine_that_is_no_node_keeps_its_files(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize(("epoch", "taken_as"), [(4, 6), (5, 6), (9, 9)])
-def test_what_was_restored_is_the_next_version_once(machine: Machine, epoch: int, taken_as: int) -> None:
+def test_restored_cib_is_imported_once_as_the_next_version(machine: Machine, epoch: int, taken_as: int) -> None:
     machine.start()
     machine.restore(document("first", epoch))
     assert machine.runs() == ("first", taken_as)
@@ -102,7 +102,7 @@ def test_a_machine_that_never_ran_can_be_restored(machine: Machine) -> None:
     assert machine.runs() == ("saved", 3)
 
 
-def test_neither_pacemakers_old_file_nor_a_copy_that_is_behind_is_taken(machine: Machine) -> None:
+def test_old_pacemaker_cib_and_stale_mirror_are_not_imported(machine: Machine) -> None:
     machine.restore(document("pacemakers", 9))
     assert machine.runs() == ("now", 5)
     (machine.theirs / "cib.xml").write_text(document("behind", 4))
@@ -110,7 +110,7 @@ def test_neither_pacemakers_old_file_nor_a_copy_that_is_behind_is_taken(machine:
 
 
 @pytest.mark.parametrize("text", ["", "<cib", document("x", 9).replace('class="ocf"', "")])
-def test_what_is_no_configuration_changes_nothing_and_is_kept(machine: Machine, text: str) -> None:
+def test_invalid_cib_is_ignored_and_preserved(machine: Machine, text: str) -> None:
     machine.start()
     machine.restore(text)
     assert [note.level for note in machine.start().notes] == ["error"]
@@ -118,7 +118,7 @@ def test_what_is_no_configuration_changes_nothing_and_is_kept(machine: Machine, 
     assert machine.files()[REFUSED] == text.encode()
 
 
-def test_a_link_of_the_directorys_owner_is_neither_read_nor_written_through(machine: Machine) -> None:
+def test_symlink_from_the_directory_owner_is_not_followed(machine: Machine) -> None:
     machine.start()
     other = machine.root / "other"
     other.write_text(document("linked", 9))
@@ -148,7 +148,7 @@ def test_an_interruption_loses_none_of_pacemakers_files(machine: Machine, renami
     assert machine.files() == before
 
 
-def test_a_directory_that_is_a_link_is_left_alone(machine: Machine) -> None:
+def test_symlinked_directory_is_not_modified(machine: Machine) -> None:
     before = machine.files()
     machine.theirs.symlink_to(machine.theirs.rename(machine.root / "elsewhere"))
     assert machine.runs() == ("now", 5)

@@ -1,4 +1,4 @@
-"""Parts of the controller by themselves: built alone, called, and looked at by what they ask for."""
+"""The controller's membership tracking and node shutdown components, tested in isolation."""
 
 from cib.document import Document
 from cib.operations import apply_requests
@@ -32,7 +32,7 @@ def view(number: int, *members: Member, left: tuple[str, ...] = (), lost: tuple[
 
 
 class TestMembership:
-    def test_who_said_goodbye_is_known_with_its_last_life_until_it_is_back_or_lost(self) -> None:
+    def test_clean_leave_is_remembered_until_the_node_rejoins_or_is_lost(self) -> None:
         membership = KnownMembership()
         membership.installed(view(1, N1, N2, N3), T0, fencing=True)
         membership.installed(view(2, N1, left=("n2", "n3")), T0, fencing=True)
@@ -40,7 +40,7 @@ class TestMembership:
         membership.installed(view(3, N1, N2), T0, fencing=True)
         assert membership.left == {"n3": 7}
 
-    def test_only_without_fencing_lost_nodes_get_time_to_stop_what_they_run(self) -> None:
+    def test_stop_grace_applies_only_without_fencing(self) -> None:
         settings = ClusterSettings(1000, stop_grace_ms=500)
         welcome = Welcome("n1", 1, ("n1", "n2", "n3"), settings, None, QUORUM, ())
         for fencing, until in ((True, 0), (False, 1400)):
@@ -50,7 +50,7 @@ class TestMembership:
             membership.installed(view(2, N1, N2, lost=("n3",)), Milliseconds(1000), fencing=fencing)
             assert membership.hold_until == until
 
-    def test_what_was_said_of_a_controller_ends_with_its_life(self) -> None:
+    def test_controller_status_expires_with_its_incarnation(self) -> None:
         membership = KnownMembership()
         membership.installed(view(1, N1, N2), T0, fencing=True)
         membership.peers["n2"] = "restarting"
@@ -58,7 +58,7 @@ class TestMembership:
         membership.installed(view(2, N1, Member("n2", 2)), T0, fencing=True)
         assert membership.controllers_up() == {"n1": True, "n2": True}
 
-    def test_a_view_is_told_in_a_line(self) -> None:
+    def test_membership_is_described_in_one_line(self) -> None:
         assert describe_view(view(2, N1, left=("n2",), lost=("n3",))) == "view 2: n1; lost n3; left n2"
 
 
@@ -106,7 +106,7 @@ class Node:
 
 
 class TestLeaving:
-    def test_the_wish_is_written_and_what_is_waited_for_is_told(self) -> None:
+    def test_shutdown_request_is_written_and_remaining_resources_are_reported(self) -> None:
         node = Node("web")
         node.leaving.request("an update", T0)
         node.leaving.report_progress(gone=False)
@@ -117,13 +117,13 @@ class TestLeaving:
         assert isinstance(waits, StopWaits)
         assert waits.text.startswith("web still running on this node")
 
-    def test_it_goes_when_the_order_comes_and_nothing_runs(self) -> None:
+    def test_node_leaves_when_permitted_and_no_resources_are_active(self) -> None:
         node = Node()
         node.leaving.let_go(LetGo("n1", "k", leave_running=True), T0)
         assert node.leaving.due
         assert take(node.outbox) == [Say(("n1",), OrderDone("k", "done"))]
 
-    def test_what_is_left_running_is_marked_before_it_goes(self) -> None:
+    def test_resources_left_running_are_marked_before_the_node_leaves(self) -> None:
         node = Node("vip")
         node.leaving.let_go(LetGo("n1", "k", leave_running=True), T0)
         assert not node.leaving.due
@@ -132,7 +132,7 @@ class TestLeaving:
         assert node.leaving.due
         assert node.leaving.left_running == ("vip",)
 
-    def test_a_mark_that_could_not_be_written_keeps_it_here(self) -> None:
+    def test_failure_to_write_the_mark_blocks_shutdown(self) -> None:
         node = Node("vip")
         node.leaving.let_go(LetGo("n1", "k", leave_running=True), T0)
         node.leaving.mark_written("k", "no quorum", T0)

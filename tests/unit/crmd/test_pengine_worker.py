@@ -1,4 +1,4 @@
-"""The policy engine's process: answers, patches, deaths and hangs, with the real worker and with broken ones."""
+"""Requests, patches, crashes and hangs of the scheduler process, with real and faulty workers."""
 
 import asyncio
 import sys
@@ -85,7 +85,7 @@ def operations(event: Scheduled | ScheduleFailed) -> list[str]:
     return sorted(action.task_key for action in actions if action.kind == "rsc_op")
 
 
-def test_the_worker_decides_on_the_document_and_follows_its_patches() -> None:
+def test_worker_schedules_the_cib_and_applies_patches() -> None:
     async def scenario() -> None:
         bench = Bench(REAL)
         assert operations(await bench.ask(1)) == []
@@ -100,7 +100,7 @@ def test_the_worker_decides_on_the_document_and_follows_its_patches() -> None:
     asyncio.run(scenario())
 
 
-def test_a_question_about_a_document_of_which_a_patch_was_lost_fails_and_the_document_is_loaded_anew() -> None:
+def test_lost_patch_fails_the_request_and_reloads_the_cib() -> None:
     async def scenario() -> None:
         bench = Bench(REAL)
         await bench.ask(1)
@@ -114,7 +114,7 @@ def test_a_question_about_a_document_of_which_a_patch_was_lost_fails_and_the_doc
     asyncio.run(scenario())
 
 
-def test_a_patch_that_does_not_fit_fails_one_answer_and_the_document_is_loaded_anew() -> None:
+def test_inapplicable_patch_fails_one_request_and_reloads_the_cib() -> None:
     async def scenario() -> None:
         bench = Bench(REAL)
         await bench.ask(1)
@@ -136,7 +136,7 @@ def test_a_patch_that_does_not_fit_fails_one_answer_and_the_document_is_loaded_a
         ("import os\nwhile os.read(0, 65536): pass", "pengine.hangs"),
     ],
 )
-def test_every_request_is_answered_even_if_the_worker_dies_babbles_or_hangs(program: str, event: str) -> None:
+def test_every_request_is_answered_if_the_worker_dies_hangs_or_sends_garbage(program: str, event: str) -> None:
     async def scenario() -> None:
         bench = Bench([sys.executable, "-c", program], work_limit_s=1.0 if event == "pengine.hangs" else 60.0)
         answer = await bench.ask(7)
@@ -148,7 +148,7 @@ def test_every_request_is_answered_even_if_the_worker_dies_babbles_or_hangs(prog
     asyncio.run(scenario())
 
 
-def test_a_worker_with_much_to_say_does_not_hold_up_the_end() -> None:
+def test_large_worker_output_does_not_delay_shutdown() -> None:
     async def scenario() -> None:
         program = "import os\nos.read(0, 1)\nos.write(1, b'\\0' * 50_000_000)"
         bench = Bench([sys.executable, "-c", program])

@@ -1,4 +1,4 @@
-"""The store's thread: a change is on disk when it is answered, and in cib.xml soon after."""
+"""A change is on disk before it is acknowledged, and in cib.xml soon afterwards."""
 
 import asyncio
 import bz2
@@ -48,7 +48,7 @@ class Bench:
         raise AssertionError("it did not come about within 100 s")
 
 
-def test_cib_xml_has_a_change_soon_after_it_was_answered(tmp_path: Path) -> None:
+def test_cib_xml_is_updated_soon_after_acknowledgement(tmp_path: Path) -> None:
     async def scenario() -> None:
         bench = Bench(tmp_path)
         await bench.change("first")
@@ -62,7 +62,7 @@ def test_cib_xml_has_a_change_soon_after_it_was_answered(tmp_path: Path) -> None
     asyncio.run(scenario())
 
 
-def test_changes_without_a_pause_do_not_keep_cib_xml_from_following(tmp_path: Path) -> None:
+def test_cib_xml_is_updated_during_continuous_changes(tmp_path: Path) -> None:
     async def scenario() -> None:
         bench = Bench(tmp_path)
         end = time.monotonic() + 100 * BEHIND_S_MAX
@@ -78,7 +78,7 @@ def test_changes_without_a_pause_do_not_keep_cib_xml_from_following(tmp_path: Pa
     asyncio.run(scenario())
 
 
-def test_a_controller_that_ends_in_good_order_leaves_everything_in_cib_xml(tmp_path: Path) -> None:
+def test_clean_shutdown_writes_all_changes_to_cib_xml(tmp_path: Path) -> None:
     async def scenario() -> None:
         bench = Bench(tmp_path)
         for name in ("a", "b", "last"):
@@ -90,7 +90,7 @@ def test_a_controller_that_ends_in_good_order_leaves_everything_in_cib_xml(tmp_p
     asyncio.run(scenario())
 
 
-def test_what_the_disk_refuses_at_the_end_is_told(tmp_path: Path) -> None:
+def test_write_error_at_shutdown_is_logged(tmp_path: Path) -> None:
     async def scenario() -> None:
         bench = Bench(tmp_path / "cib")
         await bench.change("first")
@@ -136,7 +136,7 @@ def holders(directory: Path) -> list[str]:
     return found
 
 
-def test_a_value_that_went_into_files_is_taken_out_of_all_that_was_kept(tmp_path: Path, monkeypatch) -> None:
+def test_value_made_secret_is_scrubbed_from_saved_files(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(persistence, "INPUTS_S", 0.01)
     cib, inputs = tmp_path / "cib", tmp_path / "pengine"
 
@@ -170,7 +170,7 @@ def test_a_value_that_went_into_files_is_taken_out_of_all_that_was_kept(tmp_path
     asyncio.run(scenario())
 
 
-def test_a_value_that_comes_back_and_goes_again_is_taken_out_again(tmp_path: Path, monkeypatch) -> None:
+def test_value_made_secret_twice_is_scrubbed_again(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(persistence, "INPUTS_S", 0.01)
 
     async def scenario() -> None:

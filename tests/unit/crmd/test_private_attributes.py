@@ -1,4 +1,4 @@
-"""Private attributes: on every member and in no CIB, for as long as their node is a member."""
+"""Private attributes are replicated to all members, stay out of the CIB, and expire when their node leaves."""
 
 import itertools
 
@@ -58,7 +58,7 @@ def comes(cluster: Stage, node: str) -> None:
     cluster.install(*(each.name for each in cluster.live()))
 
 
-def test_every_member_reads_it_no_cib_has_it_and_nothing_is_decided() -> None:
+def test_attribute_is_replicated_without_a_cib_write_or_scheduler_run() -> None:
     cluster = three()
     graphs, version = len(cluster.graphs), cluster.state("n1").cib_version
     put(cluster, "n2", "5")
@@ -82,7 +82,7 @@ def test_an_attribute_keeps_its_kind_until_it_is_deleted() -> None:
     assert (everywhere(cluster), attributes_of(cluster, "n2")) == ({}, {"lsn": "8"})
 
 
-def test_a_new_dc_takes_the_newest_that_any_member_has() -> None:
+def test_new_dc_adopts_the_newest_values() -> None:
     cluster = three()
     put(cluster, "n3", "old")
     put(cluster, "n3", "x", "deleted")
@@ -98,7 +98,7 @@ def test_a_new_dc_takes_the_newest_that_any_member_has() -> None:
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
-def test_a_controller_that_starts_again_tells_nothing_before_it_has_them_back(node: str) -> None:
+def test_restarted_controller_answers_only_after_resynchronising(node: str) -> None:
     cluster = three()
     put(cluster, node, "5")
     cluster.run(50)
@@ -108,7 +108,7 @@ def test_a_controller_that_starts_again_tells_nothing_before_it_has_them_back(no
 
 
 @pytest.mark.parametrize("noticed", [True, False])
-def test_they_end_with_the_membership_and_who_joins_gets_the_others(noticed: bool) -> None:
+def test_attributes_expire_on_leave_and_are_synchronised_on_join(noticed: bool) -> None:
     cluster = three()
     put(cluster, "n2", "2")
     put(cluster, "n3", "3")
@@ -120,7 +120,7 @@ def test_they_end_with_the_membership_and_who_joins_gets_the_others(noticed: boo
     assert everywhere(cluster) == {"n2": "2"}
 
 
-def test_when_partitions_meet_each_node_brings_its_own() -> None:
+def test_each_node_keeps_its_own_attributes_after_a_merge() -> None:
     cluster = running_cluster("n1", "n2", "n3", cib=cib())
     put(cluster, "n3", "before")
     cluster.install("n1", "n2", lost=("n3",))
@@ -134,7 +134,7 @@ def test_when_partitions_meet_each_node_brings_its_own() -> None:
     assert everywhere(cluster) == {"n1": "together", "n3": "apart"}
 
 
-def test_what_is_noted_of_a_node_that_is_off_ends_when_it_comes() -> None:
+def test_attributes_of_an_offline_node_are_cleared_when_it_joins() -> None:
     cluster = three()
     cluster.crash_and_view("n3", detect_ms=10)
     cluster.run(100)
@@ -145,7 +145,7 @@ def test_what_is_noted_of_a_node_that_is_off_ends_when_it_comes() -> None:
     assert answer(cluster, "n2", change("1", of="n9")).rc == exit_codes.NO_SUCH
 
 
-def test_an_addition_whose_answer_was_lost_with_its_dc_is_made_once() -> None:
+def test_increment_is_applied_once_if_its_reply_is_lost_with_the_dc() -> None:
     cluster = three()
     put(cluster, "n3", "value+=2")
     cluster.cut_messages = lambda _sender, to: to == "n3"
@@ -157,7 +157,7 @@ def test_an_addition_whose_answer_was_lost_with_its_dc_is_made_once() -> None:
     assert [type(reply) for _, _, reply in cluster.answers if reply.id == request.id] == [Done]
 
 
-def test_a_member_without_a_controller_neither_holds_a_change_up_nor_brings_it_into_the_cib() -> None:
+def test_member_without_a_controller_causes_no_delay_or_cib_fallback() -> None:
     cluster = three()
     cluster.kill_controller("n3", restart_ms=None)
     cluster.run(100)
@@ -170,7 +170,7 @@ def test_a_member_without_a_controller_neither_holds_a_change_up_nor_brings_it_i
     assert (seen(cluster, "n1"), attributes_of(cluster, "n2")) == ({"n2": "6"}, {})
 
 
-def test_without_a_dc_a_change_fails_after_a_while_and_a_question_is_answered() -> None:
+def test_without_a_dc_writes_time_out_and_reads_succeed() -> None:
     cluster = Stage("n1", "n2", cib=cib())
     cluster.boot("n1")
     cluster.run(100)
@@ -178,7 +178,7 @@ def test_without_a_dc_a_change_fails_after_a_while_and_a_question_is_answered() 
     assert answer(cluster, "n1", change("5")).rc == exit_codes.TIMEOUT
 
 
-def test_what_is_too_much_is_refused_and_changes_nothing() -> None:
+def test_change_over_the_limit_is_rejected_without_effect() -> None:
     cluster = three()
     put(cluster, "n2", "x" * (BYTES_MAX - 3))
     refused = answer(cluster, "n2", change("1", "more"))
@@ -192,7 +192,7 @@ def test_what_is_too_much_is_refused_and_changes_nothing() -> None:
     ]
 
 
-def test_access_lists_hold_as_if_they_stood_in_the_status() -> None:
+def test_status_section_acls_apply() -> None:
     lists = """<acls><acl_role id="r"><acl_permission id="p1" kind="read" xpath="/cib"/>
     <acl_permission id="p2" kind="deny" xpath="//nvpair[@name='hidden']"/>
     <acl_permission id="p3" kind="write" xpath="//node_state[@uname='n2']/transient_attributes"/></acl_role>
@@ -212,7 +212,7 @@ def test_access_lists_hold_as_if_they_stood_in_the_status() -> None:
 # with members that can't keep them
 
 
-def test_they_go_into_the_cib_when_an_earlier_member_comes_and_leave_it_with_the_last() -> None:
+def test_attributes_are_stored_in_the_cib_while_an_older_version_is_a_member() -> None:
     with earlier_members("n3"):
         cluster = Stage("n1", "n2", "n3", cib=cib(*STACK))
         cluster.boot("n1")
@@ -240,7 +240,7 @@ def test_they_go_into_the_cib_when_an_earlier_member_comes_and_leave_it_with_the
         assert not any(in_cibs(cluster))
 
 
-def test_under_an_earlier_dc_each_member_enters_its_own() -> None:
+def test_each_member_writes_its_own_attributes_under_an_older_dc() -> None:
     with earlier_members("n1"):
         cluster = Stage("n1", "n2", "n3", cib=cib())
         cluster.boot("n2")
@@ -264,7 +264,7 @@ def test_under_an_earlier_dc_each_member_enters_its_own() -> None:
 
 
 @pytest.mark.parametrize("earlier", [(), ("n3",)])
-def test_a_value_that_moves_all_the_time_ends_no_transition(earlier: tuple[str, ...]) -> None:
+def test_frequently_changing_value_does_not_abort_transitions(earlier: tuple[str, ...]) -> None:
     with earlier_members(*earlier):
         cluster = three()
         for node in cluster.names:
@@ -295,12 +295,12 @@ def test_a_value_that_moves_all_the_time_ends_no_transition(earlier: tuple[str, 
         ('<rsc_colocation node-attribute="rack"/>', "rack", True),
     ],
 )
-def test_which_attributes_a_decision_may_depend_on(constraint: str, name: str, decides: bool) -> None:
+def test_attributes_that_can_affect_scheduling(constraint: str, name: str, decides: bool) -> None:
     xml = f"<cib><configuration><constraints>{constraint}</constraints></configuration></cib>"
     assert may_affect_scheduling(Document.from_bytes(xml.encode()), name) is decides
 
 
-def test_a_value_that_waits_is_told_where_it_was_set_until_the_cib_has_it() -> None:
+def test_dampened_value_is_readable_locally_before_the_cib_write() -> None:
     cluster = three()
     for value, told in (("1", "1"), (None, ""), ("2", "2")):
         put(cluster, "n2", value, "pingd", private=False, dampen_ms=5000)
@@ -316,7 +316,7 @@ def waiting_at(cluster: Stage, node: str) -> tuple[tuple[str, str, str], ...]:
     return answer(cluster, node, QueryPrivate(next(NUMBERS))).waiting
 
 
-def test_every_member_tells_a_value_that_waits_and_never_the_one_before() -> None:
+def test_all_members_return_the_dampened_value_instead_of_the_old_one() -> None:
     cluster = three()
     put(cluster, "n2", "1", "pingd", private=False)
     put(cluster, "n2", "2", "pingd", private=False, dampen_ms=500)
@@ -330,7 +330,7 @@ def test_every_member_tells_a_value_that_waits_and_never_the_one_before() -> Non
     assert [waiting_at(cluster, node) for node in cluster.names] == [(), (), ()]
 
 
-def test_a_value_that_waited_at_a_lost_dc_is_told_as_long_as_somebody_will_write_it() -> None:
+def test_dampened_value_stays_readable_after_dc_loss_while_its_write_is_pending() -> None:
     cluster = three()
     for node in ("n1", "n2"):
         put(cluster, node, "1", "pingd", private=False, dampen_ms=60_000)
@@ -342,7 +342,7 @@ def test_a_value_that_waited_at_a_lost_dc_is_told_as_long_as_somebody_will_write
 
 
 @pytest.mark.parametrize("dampen_ms", [0, 500])
-def test_every_member_knows_that_an_attribute_of_the_status_was_deleted(dampen_ms: int) -> None:
+def test_deletion_of_a_transient_attribute_reaches_all_members(dampen_ms: int) -> None:
     cluster = three()
     put(cluster, "n2", "1", "plain", private=False)
     put(cluster, "n2", None, "plain", private=False, dampen_ms=dampen_ms)
@@ -351,7 +351,7 @@ def test_every_member_knows_that_an_attribute_of_the_status_was_deleted(dampen_m
         assert answer(cluster, node, QueryPrivate(next(NUMBERS))).deleted == (("n2", "plain"),)
 
 
-def test_what_was_deleted_is_known_by_name() -> None:
+def test_deleted_attribute_names_are_remembered() -> None:
     cluster = three()
     put(cluster, "n2", "5")
     put(cluster, "n1", None, of="n2")
@@ -360,7 +360,7 @@ def test_what_was_deleted_is_known_by_name() -> None:
     assert set(answer(cluster, "n3", QueryPrivate(next(NUMBERS))).deleted) == {("n2", "lsn"), ("n3", "plain")}
 
 
-def test_only_so_many_deleted_names_are_kept() -> None:
+def test_number_of_remembered_deletions_is_limited() -> None:
     kept = PrivateAttributes()
     for name in (*map(str, range(DELETED_MAX + 1)), "x" * 1000):
         kept.note_deleted("n1", name)

@@ -1,4 +1,4 @@
-"""Who starts, looks: what is probed when a node's software is back, and what is told of a probe without an answer."""
+"""Probes after the cluster services restart on a node, and log messages for failed probes."""
 
 import pytest
 
@@ -43,7 +43,7 @@ def without(cluster: Stage, resource):
 
 @pytest.mark.parametrize("names", [("n1", "n2"), ("n1", "n2", "n3")])
 @pytest.mark.parametrize("all_are_stopped", [False, True])
-def test_what_was_started_by_hand_while_the_software_was_stopped_is_found(names, all_are_stopped):
+def test_resource_started_manually_while_the_node_was_offline_is_detected(names, all_are_stopped):
     cluster = running_cluster(*names, cib=cib(dummy("a", meta=STICKY), stonith=True))
     other = without(cluster, "a")
     stopped = names if all_are_stopped else (other,)
@@ -58,7 +58,7 @@ def test_what_was_started_by_hand_while_the_software_was_stopped_is_found(names,
     assert any("a is considered active on" in text for text in cluster.told("transition.plan"))
 
 
-def test_in_maintenance_it_is_found_too_and_left_alone_until_that_ends():
+def test_resource_detected_in_maintenance_mode_is_untouched_until_it_ends():
     cluster = three(stonith=True)
     other = without(cluster, "a")
     set_maintenance(cluster, "true")
@@ -75,7 +75,7 @@ def test_in_maintenance_it_is_found_too_and_left_alone_until_that_ends():
     assert len(cluster.where("a")) == 1
 
 
-def test_a_controller_that_alone_is_replaced_needs_no_look():
+def test_controller_restart_needs_no_probe():
     cluster = three(stonith=True)
     before = len(cluster.told("order"))
     cluster.kill_controller("n2")
@@ -88,7 +88,7 @@ def test_a_controller_that_alone_is_replaced_needs_no_look():
     ("result", "ended", "why"),
     [((0, 60_000), "ended with status 'timeout'", "timed out"), ((1, 10), "returned 1 (error)", "failed")],
 )
-def test_a_probe_without_an_answer_is_told_with_what_follows_before_anything_is_stopped(result, ended, why):
+def test_failed_probe_and_its_consequences_are_logged_before_any_stop(result, ended, why):
     cluster = three(stonith=True)
     other = without(cluster, "a")
     stop(cluster, other)

@@ -1,4 +1,4 @@
-"""The pump: order of events and effects, timers, the wall clock, and pauses, with a clock that the test moves."""
+"""Event order, timers, wall clock updates and pause detection in the event pump, tested with a fake clock."""
 
 import asyncio
 from collections.abc import Callable
@@ -54,7 +54,7 @@ class Bench:
         return step
 
 
-def test_the_wall_clock_is_told_before_anything_else_and_again_when_it_jumps() -> None:
+def test_wall_clock_is_delivered_first_and_after_each_jump() -> None:
     bench = Bench()
 
     def jump() -> None:
@@ -72,7 +72,7 @@ def test_effects_are_performed_in_order_and_before_the_next_event() -> None:
     assert [note.event for note in bench.performed if isinstance(note, Note)] == ["a", "b"]
 
 
-def test_timers_fire_once_in_the_order_of_their_time_and_not_when_cancelled_or_replaced() -> None:
+def test_timers_fire_once_in_deadline_order_unless_cancelled_or_replaced() -> None:
     bench = Bench()
     bench.answers["HeartbeatGone"] = [
         SetTimer("late", Milliseconds(10_500)),
@@ -86,7 +86,7 @@ def test_timers_fire_once_in_the_order_of_their_time_and_not_when_cancelled_or_r
     assert [event.name for event in heard if isinstance(event, TimerFired)] == ["early", "late", "moved"]
 
 
-def test_a_pause_is_told_before_what_came_in_meanwhile() -> None:
+def test_pause_is_delivered_before_queued_events() -> None:
     bench = Bench()
 
     def wake() -> None:
@@ -97,7 +97,7 @@ def test_a_pause_is_told_before_what_came_in_meanwhile() -> None:
     assert heard == [WallClock(1_000_000), Paused(5_000), HeartbeatGone()]
 
 
-def test_a_flood_of_events_does_not_keep_others_from_the_loop() -> None:
+def test_event_flood_does_not_starve_the_loop() -> None:
     bench = Bench()
     seen_between: list[int] = []
 
@@ -122,7 +122,7 @@ def test_a_timer_that_an_event_sets_wakes_the_pump_by_itself() -> None:
     assert heard[-1] == TimerFired("soon")
 
 
-def test_a_timer_for_at_once_fires_after_the_events_that_wait_already() -> None:
+def test_zero_delay_timer_fires_after_queued_events() -> None:
     bench = Bench()
     bench.answers["HeartbeatGone"] = [SetTimer("now", Milliseconds(10_000))]
     later = ScheduleFailed(1, "came with it")
@@ -134,7 +134,7 @@ def test_a_timer_for_at_once_fires_after_the_events_that_wait_already() -> None:
     assert bench.run(both)[1:] == [HeartbeatGone(), later, TimerFired("now")]
 
 
-def test_a_timer_for_at_once_can_be_cancelled_and_fires_once() -> None:
+def test_zero_delay_timer_can_be_cancelled_and_fires_once() -> None:
     bench = Bench()
     bench.answers["HeartbeatGone"] = [SetTimer("now", Milliseconds(10_000)), SetTimer("gone", Milliseconds(10_000))]
     bench.answers["ScheduleFailed"] = [SetTimer("now", Milliseconds(10_000)), CancelTimer("gone")]
@@ -147,7 +147,7 @@ def test_a_timer_for_at_once_can_be_cancelled_and_fires_once() -> None:
     assert [event.name for event in heard if isinstance(event, TimerFired)] == ["now"]
 
 
-def test_an_event_that_takes_too_long_is_noted_with_its_name() -> None:
+def test_slow_event_is_logged_by_name() -> None:
     bench = Bench()
 
     def slow(effect: Effect) -> None:

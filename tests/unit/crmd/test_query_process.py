@@ -1,4 +1,4 @@
-"""What an XPath of anybody's takes, and who has to wait for it: never the controller's event loop."""
+"""Client XPath expressions run in a resource-limited process, so they cannot block the controller."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def answered(query: Request, **limits: float) -> bytes:
     return asyncio.run(ask())
 
 
-def test_the_answer_is_that_of_the_event_loop() -> None:
+def test_result_matches_in_process_evaluation() -> None:
     query = Request("query", xpath=LONGER)
     assert answered(query) == read(Document.from_bytes(DOCUMENT), query, Subject("")) == b'<a id="x7"/>'
     with pytest.raises(CibError, match="//b matches nothing") as caught:
@@ -46,7 +46,7 @@ def test_the_answer_is_that_of_the_event_loop() -> None:
     assert caught.value.rc == 105
 
 
-def test_what_takes_too_long_is_given_up_and_says_what_was_exceeded() -> None:
+def test_slow_query_is_cancelled_and_names_the_limit() -> None:
     with pytest.raises(
         QueryLimitExceeded, match=r"took more than 0\.2 s of processor time and was cancelled"
     ) as caught:
@@ -54,7 +54,7 @@ def test_what_takes_too_long_is_given_up_and_says_what_was_exceeded() -> None:
     assert caught.value.rc == 124
 
 
-def test_what_takes_too_much_memory_is_given_up() -> None:
+def test_query_over_the_memory_limit_is_cancelled() -> None:
     program = "import time; x = bytearray(300_000_000); time.sleep(600)"
 
     async def ask() -> None:
@@ -124,7 +124,7 @@ async def reply(connection: unix_sockets.Connection, request: ClientRequest) -> 
 
 
 @pytest.mark.slow
-def test_nobody_waits_for_another_ones_expression(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_query_does_not_block_other_clients(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_api, "QueryProcesses", partial(QueryProcesses, processor_s_max=2.0))
     monkeypatch.setattr("crmd.serving.query_process.ELAPSED_S_MAX", 900.0)
     node = Node(tmp_path)
@@ -148,7 +148,7 @@ def test_nobody_waits_for_another_ones_expression(tmp_path: Path, monkeypatch: p
     assert set(node.here) == {"//a[@id='x7']"}
 
 
-def test_a_change_by_such_an_expression_is_refused_before_anybody_carries_it_out(tmp_path: Path) -> None:
+def test_write_with_an_expensive_xpath_is_rejected_before_execution(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
     async def scenario(connect: Callable[[], Awaitable[unix_sockets.Connection]]) -> None:

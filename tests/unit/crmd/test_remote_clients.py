@@ -1,4 +1,4 @@
-"""Clients on other machines: real TLS connections through the gate to a controller's socket."""
+"""Remote clients, connected to the controller's socket through the real TLS proxy."""
 
 import asyncio
 import socket
@@ -116,7 +116,7 @@ def door(node: Node, monkeypatch: pytest.MonkeyPatch) -> Door:
     return Door(node, monkeypatch)
 
 
-def test_a_user_with_a_password_asks_and_changes_what_a_user_of_the_node_does(door: Door) -> None:
+def test_password_user_can_read_and_write_like_a_local_user(door: Door) -> None:
     def body() -> None:
         with Client.connect() as client:
             assert client.query() == b"<cib/>"
@@ -131,7 +131,7 @@ def test_a_user_with_a_password_asks_and_changes_what_a_user_of_the_node_does(do
     assert [user for _, user in door.node.asked] == ["alice", "alice"]
 
 
-def test_the_access_lists_of_the_user_hold_whatever_the_requests_say(door: Door) -> None:
+def test_requests_cannot_bypass_the_users_acls(door: Door) -> None:
     door.node.replica.limited = {"alice"}
 
     def body() -> bytes:
@@ -144,7 +144,7 @@ def test_the_access_lists_of_the_user_hold_whatever_the_requests_say(door: Door)
 
 
 @pytest.mark.parametrize("said", [{"CIB_passwd": "guess"}, {"CIB_user": "mallory"}, {"CIB_user": "hacluster"}])
-def test_a_wrong_login_is_refused_without_a_word_about_what_was_wrong(door: Door, said: dict[str, str]) -> None:
+def test_failed_login_does_not_reveal_the_cause(door: Door, said: dict[str, str]) -> None:
     door.say(**said)
 
     def body() -> None:
@@ -156,7 +156,7 @@ def test_a_wrong_login_is_refused_without_a_word_about_what_was_wrong(door: Door
     assert "was refused" in door.log.getvalue()
 
 
-def test_a_watcher_on_another_machine_that_does_not_read_delays_nobody(door: Door) -> None:
+def test_stalled_remote_watcher_delays_no_other_client(door: Door) -> None:
     patch, changes = 1024 * 1024, 40
 
     def body() -> list[WatchEvent]:
@@ -178,7 +178,7 @@ def test_a_watcher_on_another_machine_that_does_not_read_delays_nobody(door: Doo
     assert versions == list(range(changes))
 
 
-def test_a_certificate_lets_its_user_in_until_it_is_taken_off_the_list(door: Door, tmp_path: Path) -> None:
+def test_certificate_authenticates_until_revoked(door: Door, tmp_path: Path) -> None:
     own = tmp_path / "bob.pem"
     own.write_bytes(door.certificate("bob"))
     door.environment.delenv("CIB_user")
@@ -208,7 +208,7 @@ def test_a_user_cannot_pose_as_a_node(door: Door) -> None:
     door.run(body)
 
 
-def test_a_cluster_with_another_ca_is_not_talked_to(door: Door, tmp_path: Path) -> None:
+def test_client_rejects_a_cluster_with_another_ca(door: Door, tmp_path: Path) -> None:
     (tmp_path / "other.pem").write_bytes(make_ca(OWN_CA)[0])
     door.say(CIB_ca_file=str(tmp_path / "other.pem"))
 
@@ -219,7 +219,7 @@ def test_a_cluster_with_another_ca_is_not_talked_to(door: Door, tmp_path: Path) 
     door.run(body)
 
 
-def test_under_a_ca_that_signs_many_machines_the_name_must_be_right(door: Door) -> None:
+def test_shared_ca_requires_a_matching_host_name(door: Door) -> None:
     ca, key = make_ca("Some company")
     door.write(CA, ca)
     door.write(SERVER, issue(ca, key, "another machine", server=True))
@@ -231,7 +231,7 @@ def test_under_a_ca_that_signs_many_machines_the_name_must_be_right(door: Door) 
     door.run(body)
 
 
-def test_whoever_is_no_node_must_say_which_one_is_meant(door: Door) -> None:
+def test_client_outside_the_cluster_must_specify_a_node(door: Door) -> None:
     def body() -> None:
         with Client.connect() as client, pytest.raises(ClientError, match="not a cluster node") as caught:
             client.update_attribute("standby", "on")
@@ -241,7 +241,7 @@ def test_whoever_is_no_node_must_say_which_one_is_meant(door: Door) -> None:
     assert not any(isinstance(request, UpdateAttribute | ApplyCib) for request, _ in door.node.asked)
 
 
-def test_who_does_not_log_in_is_cut_off_before_much_is_read(door: Door) -> None:
+def test_unauthenticated_input_is_limited(door: Door) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.load_verify_locations(door.directory / CA)
@@ -258,7 +258,7 @@ def test_who_does_not_log_in_is_cut_off_before_much_is_read(door: Door) -> None:
     assert "at most 4096 bytes are accepted" in door.log.getvalue()
 
 
-def test_an_address_with_too_many_wrong_logins_has_to_wait(door: Door) -> None:
+def test_failed_logins_throttle_the_address(door: Door) -> None:
     def body() -> None:
         door.say(CIB_passwd="guess")
         for _ in range(5):
@@ -272,13 +272,13 @@ def test_an_address_with_too_many_wrong_logins_has_to_wait(door: Door) -> None:
     door.run(body)
 
 
-def test_clear_text_is_refused_with_a_sentence(door: Door) -> None:
+def test_unencrypted_connection_is_rejected_with_an_explanation(door: Door) -> None:
     door.say(CIB_encrypted="false")
     with pytest.raises(ClientError, match="unencrypted connections are not supported"):
         Client.connect()
 
 
-def test_without_the_cluster_s_certificate_the_client_says_where_it_is(
+def test_missing_ca_certificate_error_names_its_location(
     door: Door, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("CIB_ca_file")
@@ -289,7 +289,7 @@ def test_without_the_cluster_s_certificate_the_client_says_where_it_is(
     assert isinstance(door.node.directories, NodeDirectories)
 
 
-def test_the_process_for_clients_runs_while_the_cib_names_a_port(tmp_path: Path) -> None:
+def test_proxy_runs_while_a_port_is_configured(tmp_path: Path) -> None:
     story, notes = tmp_path / "story", list[Note]()
     script = f'echo "began $*" >>{story}; cat; echo "ended" >>{story}'
     port = RemotePort("n1", notes.append, ["sh", "-c", script, "sh"])
@@ -318,7 +318,7 @@ def test_the_process_for_clients_runs_while_the_cib_names_a_port(tmp_path: Path)
     assert [note.event for note in notes] == ["remote.clear_text", "remote.port"]
 
 
-def test_files_that_others_can_read_keep_the_port_closed_until_that_is_put_right(door: Door) -> None:
+def test_insecure_file_permissions_keep_the_port_closed_until_fixed(door: Door) -> None:
     (door.directory / USERS).chmod(0o644)
 
     async def a_moment() -> None:

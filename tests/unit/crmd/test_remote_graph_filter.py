@@ -77,7 +77,7 @@ def test_a_probe_that_the_connection_needs_is_allowed():
     assert left(whole, Block.MIGRATION_CHECKS) == ["monitor router n2 r1", "start r1 n1"]
 
 
-def test_what_is_ordered_in_a_container_comes_back_as_that_of_its_node():
+def test_result_from_a_container_is_attributed_to_its_bundle_node():
     start = Operation("db", AGENT, "start", 0, 1000, {})
     inside = containers.for_host(Order(OrderStamp(1, 1, "n1", 1), start), "pg-0", "pg-podman-0").operation
     assert (inside.resource, inside.container, inside.secrets_of) == ("db@pg-0", "pg-podman-0", "db")

@@ -1,4 +1,4 @@
-"""Alerts and incidents tell of nodes that are in no view."""
+"""Alerts and incidents for remote, guest and bundle nodes."""
 
 from msgspec.structs import replace
 
@@ -34,20 +34,20 @@ def alerts(*situations):
     return [[f"{each.values['node']} {each.values['desc']}" for each in told] for told in steps]
 
 
-def test_a_loss_is_told_once_and_before_the_fencing():
+def test_loss_is_reported_once_before_fencing():
     assert alerts(CONNECTED, LOST, FENCED, CONNECTED) == [[], ["db7 lost"], [], ["db7 member"]]
 
 
-def test_one_that_stops_or_begins_anew_is_told_like_a_member():
+def test_stop_and_restart_are_reported_as_for_a_member():
     anew = CONNECTED.replace("life=1", "life=2")
     assert alerts("", CONNECTED, anew, ABSENT) == [[], ["db7 member"], ["db7 lost", "db7 member"], ["db7 lost"]]
 
 
-def test_a_connection_that_moves_is_no_news():
+def test_moving_a_connection_triggers_no_event():
     assert alerts(CONNECTED, f"{CONNECTED}history n1 db7 stop 0\nhistory n2 db7 start 0") == [[], []]
 
 
-def test_results_are_told_with_the_node_that_they_are_of():
+def test_results_are_attributed_to_the_remote_node():
     watch, ((document, _),) = AlertWatch("n1"), documents(CONNECTED)
 
     def told(event):
@@ -77,7 +77,7 @@ def test_an_outage_on_a_remote_node_begins_with_its_loss():
     )
 
 
-def test_what_runs_in_a_container_goes_with_its_host():
+def test_resources_in_a_container_fail_with_its_host():
     chronicle, ((document, _),) = watching(), documents(CONNECTED)
     look(chronicle, [], mail("box-0"), 2000)
     view = ViewInstalled(View(2, "n1", (Member("n1", 1),)), NO_QUORUM, (), ("n2",), 0)

@@ -1,4 +1,4 @@
-"""Who may log in from other machines, and what strangers may cost."""
+"""Authentication and connection limits for remote clients."""
 
 import pytest
 
@@ -28,7 +28,7 @@ SALT = bytes(range(16))
 PRINT = "ab" * 32
 
 
-def test_a_new_password_takes_the_place_of_the_old_one_and_other_lines_stay() -> None:
+def test_password_change_preserves_other_lines() -> None:
     text = with_certificate(with_password("# ours\n", "alice", "old", SALT), "alice", PRINT)
     text = with_password(text, "alice", "new", SALT)
     users = read_users(text)
@@ -53,13 +53,13 @@ def test_a_new_password_takes_the_place_of_the_old_one_and_other_lines_stay() ->
         f"alice scrypt 0 0 0 {SALT.hex()} {'0' * 128}",
     ],
 )
-def test_a_line_that_means_nothing_lets_nobody_in_and_is_told(line: str) -> None:
+def test_malformed_line_grants_no_access_and_is_reported(line: str) -> None:
     users = read_users(f"# comment\n\n{line}\n")
     assert users.names() == []
     assert users.wrong_lines == (3,)
 
 
-def test_a_right_password_that_was_changed_is_wrong_although_it_was_seen() -> None:
+def test_cached_password_is_invalid_after_a_change() -> None:
     checked = PasswordCache(b"key")
     old = read_users(with_password("", "alice", "old", SALT))
     assert not checked.knows(old, "alice", "old")
@@ -72,11 +72,11 @@ def test_a_right_password_that_was_changed_is_wrong_although_it_was_seen() -> No
 
 
 @pytest.mark.parametrize("name", ["", "a b", "a:b", "a,b", "a/b", "a" * 65, "a\n", "a\x1b"])
-def test_names_that_access_lists_could_not_hold_are_none(name: str) -> None:
+def test_user_names_must_be_valid_in_acls(name: str) -> None:
     assert not is_user_name(name)
 
 
-def test_strangers_leave_room_for_each_other() -> None:
+def test_unauthenticated_connections_are_limited_fairly() -> None:
     limits = AddressLimits()
     assert [limits.connects("a") for _ in range(UNAUTHENTICATED_PER_ADDRESS_MAX)] == [
         ""
@@ -89,7 +89,7 @@ def test_strangers_leave_room_for_each_other() -> None:
     assert not limits.connects("a")
 
 
-def test_those_who_have_logged_in_count_until_they_are_gone() -> None:
+def test_authenticated_connections_count_until_closed() -> None:
     limits = AddressLimits()
     for _ in range(CONNECTIONS_MAX):
         assert not limits.connects("a")
@@ -100,7 +100,7 @@ def test_those_who_have_logged_in_count_until_they_are_gone() -> None:
     assert not limits.connects("a")
 
 
-def test_no_user_of_another_machine_takes_what_others_need() -> None:
+def test_one_remote_user_cannot_exhaust_the_connections() -> None:
     limits = AddressLimits()
     for number in range((CONNECTIONS_MAX - UNAUTHENTICATED_MAX) // OF_ONE_USER_MAX):
         user = f"user{number}"
@@ -113,11 +113,11 @@ def test_no_user_of_another_machine_takes_what_others_need() -> None:
     assert not limits.logged_in("a", "another")
 
 
-def test_the_gate_knows_for_whom_no_list_holds() -> None:
+def test_proxy_knows_the_users_exempt_from_acls() -> None:
     assert frozenset(remote_limits.EXEMPT) == EXEMPT
 
 
-def test_wrong_logins_in_a_row_make_an_address_wait_and_a_right_one_forgives_them() -> None:
+def test_consecutive_failed_logins_throttle_and_success_resets_the_count() -> None:
     limits, now = AddressLimits(), Milliseconds(5)
     for _ in range(WRONG_MAX - 1):
         limits.refused("a", now)
@@ -131,6 +131,6 @@ def test_wrong_logins_in_a_row_make_an_address_wait_and_a_right_one_forgives_the
     assert limits.wait_ms("a", Milliseconds(now + WAIT_MS)) == 0
 
 
-def test_a_machine_cannot_change_what_counts_as_its_address() -> None:
+def test_client_cannot_evade_limits_by_varying_its_address() -> None:
     assert block_of("192.0.2.1") == block_of("::ffff:192.0.2.1") == "192.0.2.1"
     assert block_of("2001:db8::1") == block_of("2001:db8::ffff:1%eth0") != block_of("2001:db8:0:1::1")

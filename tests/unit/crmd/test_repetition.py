@@ -1,4 +1,4 @@
-"""What is tried again and again and brings nothing is slowed down and told; what gets somewhere is not."""
+"""Transitions that repeat without progress are delayed and reported. Other transitions are not delayed."""
 
 from crmd.dc.transition_backoff import FREE_IN_VAIN
 from crmd.messages import UpdateAttribute
@@ -11,7 +11,7 @@ def begun(cluster: Stage, since: int) -> int:
     return sum(note.event == "transition.begins" and at >= since for at, _, note in cluster.notes)
 
 
-def test_orders_that_are_always_refused_are_repeated_with_growing_pauses_and_told() -> None:
+def test_rejected_requests_are_retried_with_backoff_and_reported() -> None:
     cluster = two()
     node = cluster.where("a")[0]
     cluster.executor_alone_hears_of_view(node, 99)
@@ -26,7 +26,7 @@ def test_orders_that_are_always_refused_are_repeated_with_growing_pauses_and_tol
     assert f"a_stop_0 on {node} (" in told[0]
 
 
-def test_an_event_ends_the_pause_at_once() -> None:
+def test_event_ends_the_backoff_immediately() -> None:
     cluster = two()
     node = cluster.where("a")[0]
     cluster.executor_alone_hears_of_view(node, 99)
@@ -54,7 +54,7 @@ def test_a_resource_that_fails_until_its_migration_threshold_is_not_slowed() -> 
     assert not [text for text in cluster.state(cluster.acting_dc()).advice if "again and again" in text]
 
 
-def test_a_resource_that_fails_now_and_then_is_restarted_at_once_however_often() -> None:
+def test_occasional_failures_are_always_recovered_immediately() -> None:
     cluster = three()
     for _ in range(15):
         (node,) = cluster.where("a")

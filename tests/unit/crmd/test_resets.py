@@ -1,4 +1,4 @@
-"""One loss, one fencing: whoever asked for it, whoever is DC by then, and however long the device takes."""
+"""A lost node is fenced exactly once, regardless of the requester, DC changes and device delays."""
 
 import pytest
 
@@ -42,7 +42,7 @@ def test_the_dc_is_fenced_once_for_a_stop_that_failed_on_it(report_ms: int, succ
     assert [(each.target, each.state, each.executed_by) for each in history] == [("n2", "success", "n1")]
 
 
-def test_a_reset_counts_for_a_node_that_said_goodbye_meanwhile() -> None:
+def test_fencing_is_recorded_for_a_node_that_left_cleanly_meanwhile() -> None:
     """Its executor has stopped everything with no controller to tell of it, so its history says that it runs."""
     cluster = three(stonith=True)
     assert cluster.where("a") == ["n2"]
@@ -86,7 +86,7 @@ def join_of(cluster: Stage, name: str) -> str:
     return next(state.join for state in node_states(controller.document) if state.uname == name)
 
 
-def test_nothing_is_started_on_a_node_while_a_tool_has_it_reset() -> None:
+def test_nothing_starts_on_a_node_during_manual_fencing() -> None:
     cluster = three(stonith=True)
     cluster.fence_ms = 5000
     (victim,) = cluster.where("a")
@@ -109,7 +109,7 @@ def test_nothing_is_started_on_a_node_while_a_tool_has_it_reset() -> None:
 
 
 @pytest.mark.parametrize("nodes", [2, 3])
-def test_a_node_that_is_back_before_its_late_reset_is_fenced_once(nodes: int) -> None:
+def test_node_that_rejoins_before_a_slow_reset_is_fenced_once(nodes: int) -> None:
     """The reset kills the new life, which was given nothing, and so is no reason for another."""
     cluster = two(stonith=True) if nodes == 2 else three(stonith=True)
     cluster.fence_ms = 8000
@@ -135,7 +135,7 @@ def test_a_node_that_is_back_before_its_late_reset_is_fenced_once(nodes: int) ->
 
 
 @pytest.mark.parametrize("device_works", [True, False])
-def test_starts_wait_for_a_node_that_fell_silent_again_until_its_device_has_answered(device_works: bool) -> None:
+def test_starts_wait_for_fencing_of_a_node_that_is_lost_again(device_works: bool) -> None:
     cluster = three(stonith=True)
     cluster.fence_ms, cluster.fence_ok = 8000, device_works
     (victim,) = cluster.where("b")
@@ -152,7 +152,7 @@ def test_starts_wait_for_a_node_that_fell_silent_again_until_its_device_has_answ
     assert len(cluster.where("b")) == 1
 
 
-def test_a_node_is_let_in_when_its_reset_ended_while_another_one_joined() -> None:
+def test_node_is_admitted_if_its_fencing_ends_during_another_join() -> None:
     """The word of it comes between the other one's request and its confirmation, a few milliseconds later."""
     endings = []
     for before_ms in range(800, 812, 2):
@@ -172,7 +172,7 @@ def test_a_node_is_let_in_when_its_reset_ended_while_another_one_joined() -> Non
     assert any(endings), "the case is not met: other times are needed"
 
 
-def test_a_node_is_let_in_when_the_controller_that_had_it_reset_is_gone() -> None:
+def test_node_is_admitted_when_the_controller_that_fenced_it_is_gone() -> None:
     """The nodes did not hear each other for a while, and the device has not answered."""
     cluster = two(stonith=True)
     cluster.fence_ok, cluster.power.hangs = False, True
@@ -189,7 +189,7 @@ def test_a_node_is_let_in_when_the_controller_that_had_it_reset_is_gone() -> Non
     assert (cluster.acting_dc(), join_of(cluster, "n1")) == ("n1", "member")
 
 
-def test_a_reset_that_waits_for_its_delay_is_dropped_when_the_node_is_back() -> None:
+def test_delayed_fencing_is_cancelled_when_the_node_rejoins() -> None:
     delayed = cib(*STACK, stonith=True).replace(
         '<nvpair id="fence-h"', '<nvpair id="fence-d" name="pcmk_delay_base" value="8s"/><nvpair id="fence-h"'
     )
@@ -204,7 +204,7 @@ def test_a_reset_that_waits_for_its_delay_is_dropped_when_the_node_is_back() -> 
     everything_runs_once(cluster)
 
 
-def test_a_node_that_was_reset_at_once_is_used_when_the_device_has_said_so() -> None:
+def test_quickly_reset_node_is_used_after_the_device_confirms() -> None:
     cluster = three(stonith=True)
     cluster.fence_report_ms = 8000
     victim = cluster.where("b")[0]
@@ -221,7 +221,7 @@ def test_a_node_that_was_reset_at_once_is_used_when_the_device_has_said_so() -> 
     everything_runs_once(cluster)
 
 
-def test_a_node_with_something_left_running_is_reset_once_whoever_hears_of_it() -> None:
+def test_node_with_resources_left_running_is_fenced_once() -> None:
     """Its own goodbye said that it is down, so only the mark tells that the reset matters."""
     cluster = three(stonith=True)
     (node,) = cluster.where("b")
@@ -247,7 +247,7 @@ def test_a_node_with_something_left_running_is_reset_once_whoever_hears_of_it() 
     everything_runs_once(cluster)
 
 
-def test_a_reset_outlives_the_controller_that_was_asked_for_it() -> None:
+def test_fencing_survives_the_controller_that_received_the_request() -> None:
     """The DC can't fence itself, and nothing in the view tells it that the other one has forgotten its request."""
     cluster = two(stonith=True)
     make_dc(cluster)
@@ -263,7 +263,7 @@ def test_a_reset_outlives_the_controller_that_was_asked_for_it() -> None:
     everything_runs_once(cluster)
 
 
-def test_who_had_a_node_fenced_hears_the_outcome_although_the_loss_is_seen_before() -> None:
+def test_requester_gets_the_result_even_if_the_loss_is_detected_first() -> None:
     cluster = three(stonith=True)
     cluster.fence_report_ms = 3000
     dc = cluster.acting_dc()
@@ -277,7 +277,7 @@ def test_who_had_a_node_fenced_hears_the_outcome_although_the_loss_is_seen_befor
 
 
 @pytest.mark.parametrize("after_ms", [0, 1, 2, 3, 5, 20, 500])
-def test_who_wants_a_node_fenced_is_answered_once_whenever_the_view_changes(after_ms: int) -> None:
+def test_requester_gets_one_reply_across_membership_changes(after_ms: int) -> None:
     cluster = three(stonith=True)
     cluster.fence_ms = 400
     dc = cluster.acting_dc()

@@ -1,4 +1,4 @@
-"""Results that come late never take the place of later ones."""
+"""Delayed results never overwrite newer entries in the operation history."""
 
 from cib.document import Document
 from cib.replication.history import HistoryPoint, start
@@ -37,36 +37,36 @@ def result(action: str, interval_ms: int, call_id: int, exit_code: int = 0) -> F
     return Finished(0, call_id, operation, None, exit_code, OperationStatus.DONE, "", "", 90, 90, 1, 0)
 
 
-def test_a_monitor_that_was_ordered_anew_is_past_the_results_of_the_old_one() -> None:
+def test_restarted_monitor_supersedes_results_of_the_old_monitor() -> None:
     view = CibView(Kept(entry("a_monitor_2000", "monitor", 2000, 15)))
     assert view.is_recorded("n1", result("monitor", 2000, 14))
     assert not view.is_recorded("n1", result("monitor", 2000, 16))
 
 
-def test_a_change_that_the_same_monitor_tells_is_new() -> None:
+def test_changed_result_of_the_same_monitor_is_new() -> None:
     view = CibView(Kept(entry("a_monitor_2000", "monitor", 2000, 15)))
     assert not view.is_recorded("n1", result("monitor", 2000, 15, exit_code=7))
 
 
-def test_another_monitor_says_nothing_about_this_one() -> None:
+def test_different_monitors_are_independent() -> None:
     view = CibView(Kept(entry("a_monitor_2000", "monitor", 2000, 15)))
     assert not view.is_recorded("n1", result("monitor", 10_000, 14))
 
 
-def test_a_later_stop_is_past_an_earlier_start() -> None:
+def test_later_stop_supersedes_an_earlier_start() -> None:
     view = CibView(Kept(entry("a_last_0", "stop", 0, 7)))
     assert view.is_recorded("n1", result("start", 0, 5))
     assert not view.is_recorded("n1", result("start", 0, 8))
 
 
-def test_single_operations_share_a_place_and_each_recurring_one_has_its_own() -> None:
+def test_one_off_operations_share_an_entry_and_recurring_ones_do_not() -> None:
     history = (result("start", 0, 5), result("stop", 0, 7), result("monitor", 2000, 6))
     table = ResourceTable((ResourceState("a", DUMMY, history, (), (), unknown=False),), (), None)
     assert newest_calls(table) == {history_slot(history[0]): 7, history_slot(history[2]): 6}
     assert newest_calls(None) == {}
 
 
-def test_the_word_of_a_monitor_alone_is_no_history() -> None:
+def test_recurring_result_alone_is_not_a_history() -> None:
     """A resource with such a history would not be probed, although nobody knows whether it runs."""
     monitor, start = result("monitor", 2000, 6), result("start", 0, 5)
     assert recordable_results((monitor,), lambda _resource: False) == ()
@@ -74,17 +74,17 @@ def test_the_word_of_a_monitor_alone_is_no_history() -> None:
     assert recordable_results((start, monitor), lambda _resource: False) == (start, monitor)
 
 
-def test_a_result_that_was_lost_removes_the_place_of_the_monitors_that_come_with_it() -> None:
+def test_lost_result_discards_the_accompanying_monitor_results() -> None:
     lost, monitor = result("stop", 0, 7, exit_code=int(OcfExit.UNKNOWN)), result("monitor", 2000, 6)
     assert recordable_results((lost, monitor), lambda _resource: True) == (lost,)
 
 
-def test_only_a_probe_or_another_single_operation_counts_as_history() -> None:
+def test_history_requires_a_probe_or_another_one_off_operation() -> None:
     assert CibView(Kept(entry("a_last_0", "monitor", 0, 7))).has_single_result("n1", "a")
     assert not CibView(Kept(entry("a_monitor_2000", "monitor", 2000, 15))).has_single_result("n1", "a")
 
 
-def test_an_executor_tells_of_which_resource_it_does_not_know_the_state() -> None:
+def test_executor_reports_resources_in_unknown_state() -> None:
     known = ResourceState("a", DUMMY, (), (), (), unknown=False)
     unknown = ResourceState("b", DUMMY, (), (), (), unknown=True)
     assert unknown_resources(ResourceTable((known, unknown), (), None)) == {"b"}

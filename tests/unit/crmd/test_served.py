@@ -1,4 +1,4 @@
-"""What is said of services while a cluster of real controllers recovers: at no moment is well what runs nowhere."""
+"""Service status during recovery. A service that runs nowhere is never reported as healthy."""
 
 from crmd.messages import UpdateAttribute
 from manage.status.health import ALL_RUN, findings
@@ -13,7 +13,7 @@ def told(cluster, name="a"):
     return service
 
 
-def test_a_start_that_takes_long_is_no_running_service():
+def test_starting_service_is_not_reported_as_running():
     cluster = three()
     (node,) = cluster.where("a")
     assert (told(cluster).state, told(cluster).nodes) == ("runs", (node,))
@@ -40,7 +40,7 @@ def test_a_service_of_a_lost_node_waits_for_its_fencing():
     assert told(cluster, "b").state == "runs"
 
 
-def test_what_can_start_nowhere_needs_somebody():
+def test_service_that_cannot_start_needs_attention():
     cluster = three()
     for name in cluster.names:
         cluster.results[name, "a", "start"] = (1, 20)
@@ -51,7 +51,7 @@ def test_what_can_start_nowhere_needs_somebody():
     assert service.cause.startswith("start of a failed on n")
 
 
-def test_what_is_being_stopped_is_not_found_down_before_its_agent_says_so():
+def test_stopping_service_is_not_confirmed_down_before_the_agent_returns():
     cluster = three()
     (node,) = cluster.where("a")
     cluster.results[node, "a", "stop"] = (0, 5000)
@@ -74,7 +74,7 @@ def without_history(cluster, node, **state):
     return service
 
 
-def test_what_nobody_has_looked_for_is_not_called_down():
+def test_unprobed_service_is_not_reported_as_down():
     cluster = three(stonith=True)
     (node,) = cluster.where("a")
     service = without_history(cluster, node)

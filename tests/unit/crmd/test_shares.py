@@ -1,4 +1,4 @@
-"""Nobody gets so much of the controller that nothing is left for others: the counts, and whose turn it is."""
+"""Per-user quotas and fair queuing for the controller's clients."""
 
 import asyncio
 
@@ -31,7 +31,7 @@ def fill(shares: UserQuotas, who: str, count: int, *, silent: bool = False) -> l
     return seats
 
 
-def test_a_user_has_a_share_and_what_is_kept_for_root_is_no_users() -> None:
+def test_users_have_a_quota_and_cannot_use_the_root_reserve() -> None:
     shares = UserQuotas()
     for number in range(OF_LIMITED // OF_ONE):
         fill(shares, f"user{number}", OF_ONE)
@@ -47,7 +47,7 @@ def test_a_user_has_a_share_and_what_is_kept_for_root_is_no_users() -> None:
     shares.enter(seat("root", trusted=True), 0)
 
 
-def test_who_never_asked_anything_makes_room_once_somebody_needs_it() -> None:
+def test_silent_connection_is_evicted_on_demand() -> None:
     shares = UserQuotas()
     silent = fill(shares, "alice", OF_ONE, silent=True)
     with pytest.raises(QuotaExceeded):
@@ -57,7 +57,7 @@ def test_who_never_asked_anything_makes_room_once_somebody_needs_it() -> None:
     assert (silent[0].is_taken, silent[1].is_taken) == (False, True)
 
 
-def test_room_is_made_by_the_user_who_has_most() -> None:
+def test_eviction_picks_the_user_with_most_connections() -> None:
     shares = UserQuotas()
     few = fill(shares, "few", 1, silent=True)
     for number in range(OF_LIMITED // OF_ONE - 1):
@@ -77,7 +77,7 @@ def test_a_connection_that_is_handed_over_counts_for_the_new_user() -> None:
     assert not gate.is_taken
 
 
-def test_open_requests_count_until_they_are_answered_whatever_became_of_the_connection() -> None:
+def test_pending_requests_count_until_answered_even_after_disconnect() -> None:
     shares = UserQuotas()
     tool, root = seat("alice"), seat("uid 0", trusted=True)
     shares.enter(tool, 0)
@@ -124,12 +124,12 @@ async def _order(turns: FairSemaphore, wanted: list[str], *, trusted: str = "") 
     return seen
 
 
-def test_a_users_requests_wait_behind_his_own() -> None:
+def test_requests_are_queued_per_user() -> None:
     assert asyncio.run(_order(FairSemaphore(1), list("aaaaab"))) == list("abaaaa")
     assert asyncio.run(_order(FairSemaphore(2, of_one=1), list("aaabbc"))) == list("abcaba")
 
 
-def test_what_is_kept_is_for_the_trusted_alone() -> None:
+def test_reserve_is_only_for_trusted_users() -> None:
     async def scenario() -> None:
         turns = FairSemaphore(1, kept=1)
         async with turns.turn("alice"):
@@ -141,7 +141,7 @@ def test_what_is_kept_is_for_the_trusted_alone() -> None:
     asyncio.run(scenario())
 
 
-def test_who_gives_up_waiting_takes_no_turn_with_him() -> None:
+def test_cancelled_waiter_does_not_leak_a_slot() -> None:
     async def scenario() -> None:
         turns = FairSemaphore(1)
         async with turns.turn("alice"):

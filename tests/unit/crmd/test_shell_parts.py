@@ -1,4 +1,4 @@
-"""The small parts of the controller's shell: the log, kept inputs, and links that are made again."""
+"""The controller's log, saved scheduler inputs, reconnecting client and validation thread."""
 
 import asyncio
 import bz2
@@ -20,7 +20,7 @@ from crmd.log import NoteLog
 from ipc.log.record import Note
 
 
-def test_only_what_matters_is_shown_unless_debug_is_on() -> None:
+def test_verbose_messages_are_logged_only_in_debug_mode() -> None:
     out = io.StringIO()
     log = NoteLog(out=out)
     log.note(Note("info", "cib.read", "read"))
@@ -37,7 +37,7 @@ def test_only_what_matters_is_shown_unless_debug_is_on() -> None:
     assert all(" n1 crmd[" in line for line in lines)
 
 
-def test_inputs_have_the_numbers_of_their_transitions_and_the_newest_stay(tmp_path: Path) -> None:
+def test_inputs_are_numbered_by_transition_and_the_newest_are_kept(tmp_path: Path) -> None:
     directory = tmp_path / "pengine"
     assert InputFiles(directory).last_number() == 0
     kept = InputFiles(directory).keep(7, b"<cib a='1'/>", "input", 7, 2)
@@ -50,7 +50,7 @@ def test_inputs_have_the_numbers_of_their_transitions_and_the_newest_stay(tmp_pa
     assert InputFiles(directory).last_number() == 10
 
 
-def test_an_input_tells_the_time_of_its_decision_and_keeps_its_own_feature_set() -> None:
+def test_input_records_its_execution_time_and_keeps_its_feature_set() -> None:
     document = b'<?xml version="1.0"?>\n<cib epoch="1" execution-date="3" crm_feature_set="3.0.1"><status/></cib>'
     expected = b'<?xml version="1.0"?>\n<cib execution-date="8" epoch="1" crm_feature_set="3.0.1"><status/></cib>'
     assert as_input(document, 8) == expected
@@ -76,7 +76,7 @@ class Scripted:
         self.closed = True
 
 
-def test_a_link_is_made_again_after_a_refusal_and_after_an_end() -> None:
+def test_client_reconnects_after_refusal_and_disconnect() -> None:
     peers = [Scripted(["a", "b"]), Scripted(["c"])]
     story: list[str] = []
 
@@ -115,7 +115,7 @@ def test_a_link_is_made_again_after_a_refusal_and_after_an_end() -> None:
     assert all(peer.closed for peer in peers)
 
 
-def test_what_is_done_apart_leaves_the_event_loop_free_and_ends_in_its_order() -> None:
+def test_background_jobs_finish_in_order_without_blocking_the_loop() -> None:
     began, may_end = threading.Event(), threading.Event()
 
     def slow(_document: Document) -> tuple[Report, ...]:
@@ -149,7 +149,7 @@ def test_what_is_done_apart_leaves_the_event_loop_free_and_ends_in_its_order() -
     assert second.parts is None
 
 
-def test_a_defect_in_what_is_done_apart_is_told() -> None:
+def test_exception_in_a_background_job_is_reported() -> None:
     def broken(_document: Document) -> tuple[Report, ...]:
         raise RuntimeError("a defect")
 

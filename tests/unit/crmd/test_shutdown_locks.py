@@ -1,4 +1,4 @@
-"""With shutdown-lock, what ran on a node that was shut down waits for that node."""
+"""With shutdown-lock, resources stay stopped until their cleanly stopped node returns."""
 
 import pytest
 
@@ -71,7 +71,7 @@ def test_resources_wait_for_their_node_and_start_there_again(node: str, stonith:
     assert locks(cluster, node) == []
 
 
-def test_locks_outlast_a_change_of_dc_while_the_node_that_is_back_is_probed() -> None:
+def test_locks_survive_a_dc_change_while_the_rejoined_node_is_probed() -> None:
     cluster = running_cluster(*NODES, cib=cib(dummy("a"), options=option("shutdown-lock", "true")))
     shut_down(cluster, "n1")
     bring_back(cluster, "n1")
@@ -82,14 +82,14 @@ def test_locks_outlast_a_change_of_dc_while_the_node_that_is_back_is_probed() ->
     assert [line.split()[1] for line in cluster.trace if " agent start a " in line] == ["n1", "n1"]
 
 
-def test_the_status_says_for_whom_a_resource_is_kept() -> None:
+def test_status_names_the_lock_node() -> None:
     cluster = started()
     shut_down(cluster)
     status = status_of(cluster.controller("n2").document, cluster.machines["n2"].wall_seconds(cluster.now))
     assert render_text(status, ShowOptions(inactive=True)).count("Stopped n3 (LOCKED)") == len(KEPT)
 
 
-def test_locks_outlast_the_dc() -> None:
+def test_locks_survive_dc_loss() -> None:
     cluster = started()
     shut_down(cluster)
     cluster.kill_controller(cluster.acting_dc())
@@ -98,7 +98,7 @@ def test_locks_outlast_the_dc() -> None:
     assert locks(cluster) == list(KEPT)
 
 
-def test_a_dc_that_did_not_order_the_stop_records_its_lock() -> None:
+def test_new_dc_records_the_lock_for_an_inherited_stop() -> None:
     cluster = started()
     cluster.results["n3", "b", "stop"] = (-1, 4000)
     cluster.stop_node("n3")
@@ -110,7 +110,7 @@ def test_a_dc_that_did_not_order_the_stop_records_its_lock() -> None:
     assert places_of(cluster) == [[], [], []]
 
 
-def test_the_limit_ends_them() -> None:
+def test_locks_expire_after_shutdown_lock_limit() -> None:
     cluster = started(options=option("shutdown-lock-limit", "30s"))
     shut_down(cluster)
     cluster.run(25_000)
@@ -120,7 +120,7 @@ def test_the_limit_ends_them() -> None:
     assert locks(cluster) == []
 
 
-def test_a_refresh_that_names_the_node_ends_the_lock_and_no_other_cleanup_does() -> None:
+def test_only_a_refresh_that_names_the_node_clears_the_lock() -> None:
     cluster = started()
     shut_down(cluster)
     for request in (CleanupResource(1), CleanupResource(2, "a", "n3"), CleanupResource(3, "a", refresh=True)):
@@ -135,7 +135,7 @@ def test_a_refresh_that_names_the_node_ends_the_lock_and_no_other_cleanup_does()
     assert all(places_of(cluster))
 
 
-def test_a_node_that_is_lost_or_fenced_keeps_nothing() -> None:
+def test_lost_or_fenced_node_holds_no_locks() -> None:
     cluster = started()
     cluster.crash_and_view("n3")
     rest(cluster, 5000)
@@ -148,7 +148,7 @@ def test_a_node_that_is_lost_or_fenced_keeps_nothing() -> None:
     assert all(places_of(cluster))
 
 
-def test_a_start_that_fails_on_the_node_that_is_back_ends_the_lock() -> None:
+def test_failed_start_on_the_rejoined_node_clears_the_lock() -> None:
     cluster = started()
     shut_down(cluster)
     cluster.results["n3", "a", "start"] = (1, 10)
@@ -157,7 +157,7 @@ def test_a_start_that_fails_on_the_node_that_is_back_ends_the_lock() -> None:
     assert cluster.where("a") in (["n1"], ["n2"])
 
 
-def test_a_slow_start_on_the_node_that_is_back_is_not_disturbed() -> None:
+def test_slow_start_on_the_rejoined_node_is_not_interrupted() -> None:
     cluster = started()
     shut_down(cluster)
     cluster.results["n3", "a", "start"] = (-1, 8000)
@@ -169,7 +169,7 @@ def test_a_slow_start_on_the_node_that_is_back_is_not_disturbed() -> None:
 
 
 @pytest.mark.parametrize(("value", "waits"), [("999000", True), ("0", False), ("", False)])
-def test_a_lock_that_is_over_is_none_in_pacemakers_words_and_in_ours(value: str, waits: bool) -> None:
+def test_cleared_lock_is_recognised_in_pacemaker_and_native_formats(value: str, waits: bool) -> None:
     lines = ("option stonith-enabled=false shutdown-lock=true", "node n1 offline", "node n2")
     lines += ("primitive a ocf:heartbeat:Dummy", "history n1 a stop 0", f"lock n1 a '{value}'")
     assert ("Start a" not in play("\n".join(lines))) == waits

@@ -1,4 +1,4 @@
-"""While something takes long, what is independent of it is decided and done; the rest follows when it has ended."""
+"""A slow operation delays only the actions that depend on it."""
 
 import pytest
 
@@ -40,7 +40,7 @@ def test_a_dead_process_is_started_again_at_once_while_another_resource_starts()
     assert cluster.now < SLOW_MS + 1000
 
 
-def test_what_comes_after_the_slow_resource_is_started_as_soon_as_that_runs() -> None:
+def test_dependent_starts_as_soon_as_the_slow_resource_is_running() -> None:
     cluster = with_a_slow_start("n1", "n2")
     cluster.ask("n1", ApplyCib(1, (set_property("cluster-delay", "50s"),)))
     cluster.run(SLOW_MS - 1000)
@@ -48,7 +48,7 @@ def test_what_comes_after_the_slow_resource_is_started_as_soon_as_that_runs() ->
     assert cluster.run_until(lambda: bool(cluster.where("c"))) < 200
 
 
-def test_nothing_is_given_to_a_group_of_which_one_member_starts() -> None:
+def test_group_gets_no_new_actions_while_a_member_is_starting() -> None:
     cluster = with_a_slow_start("n1", "n2")
     (node,) = cluster.where("slow")
     cluster.ask("n1", UpdateAttribute(1, node, "standby", "on", "forever"))
@@ -61,7 +61,7 @@ def test_nothing_is_given_to_a_group_of_which_one_member_starts() -> None:
     assert node not in cluster.where("slow")
 
 
-def test_a_new_dc_recovers_others_at_once_and_repeats_nothing() -> None:
+def test_new_dc_recovers_other_resources_without_repeating_the_slow_operation() -> None:
     cluster = with_a_slow_start("n1", "n2", "n3", stonith=True)
     (node,) = cluster.where("slow")
     victim = next(name for name in cluster.names if name != node)
@@ -92,7 +92,7 @@ def test_a_node_leaves_only_when_nothing_is_in_flight_there(leaves: str) -> None
     everything_runs_once(cluster, "a", "slow", "c", "d")
 
 
-def test_clones_whose_notifications_take_long_do_not_interrupt_each_other_for_ever() -> None:
+def test_clones_with_slow_notifications_do_not_livelock() -> None:
     clones = [
         f'<clone id="{name}s"><meta_attributes id="{name}s-m"><nvpair id="{name}s-n" name="notify" value="true"/>'
         f"</meta_attributes>{dummy(name, interval='1s')}</clone>"

@@ -1,4 +1,4 @@
-"""A silent node is spared its fencing only if nobody can have given it anything."""
+"""A lost node is exempt from fencing only if no DC can have started a resource on it."""
 
 import pytest
 from msgspec.structs import replace
@@ -26,14 +26,14 @@ def here(name: str, served: Term = LAST, phase: JoinPhase = JoinPhase.CONFIRMED)
     return JoinMember(Member(name, 1), phase, Milliseconds(0), request)
 
 
-def test_a_node_that_was_held_back_and_falls_silent_is_spared() -> None:
+def test_lost_node_that_was_never_admitted_is_exempt() -> None:
     rows = {"n1": MEMBER, "n2": MEMBER, "n3": HELD}
     assert lost_idle_nodes((here("n1"), here("n2")), rows, tuple(rows), {}) == ("n3",)
     assert lost_idle_nodes((here("n1"),), {**rows, "n2": DOWN}, tuple(rows), {}) == ("n3",)
     assert lost_idle_nodes((here("n1"),), rows, tuple(rows), {"n2": 1}) == ("n3",), "n2 said goodbye"
 
 
-def test_one_that_could_run_something_is_not() -> None:
+def test_node_that_could_run_resources_is_not_exempt() -> None:
     rows = {"n1": MEMBER, "n2": MEMBER, "n3": MEMBER}
     assert lost_idle_nodes((here("n1"), here("n2")), rows, tuple(rows), {}) == ()
     waits = replace(MEMBER, pending=True)
@@ -43,12 +43,12 @@ def test_one_that_could_run_something_is_not() -> None:
 
 
 @pytest.mark.parametrize("other", [MEMBER, LOST, None])
-def test_nobody_is_spared_when_somebody_else_is_out_of_reach_who_may_give_it_something(other: NodeRow | None) -> None:
+def test_no_exemption_while_another_possible_dc_is_unreachable(other: NodeRow | None) -> None:
     rows = {"n1": MEMBER, "n3": HELD} | ({"n2": other} if other else {})
     assert lost_idle_nodes((here("n1"),), rows, ("n1", "n2", "n3"), {}) == ()
 
 
-def test_nobody_is_spared_when_a_member_has_obeyed_another_dc_since() -> None:
+def test_no_exemption_after_a_member_followed_another_dc() -> None:
     rows = {"n1": MEMBER, "n2": MEMBER, "n3": HELD}
     assert lost_idle_nodes((here("n1"), here("n2", Term(5, 1, "n2"))), rows, tuple(rows), {}) == ()
     assert lost_idle_nodes((here("n1"), here("n2", NO_TERM)), rows, tuple(rows), {}) == (), (
@@ -57,7 +57,7 @@ def test_nobody_is_spared_when_a_member_has_obeyed_another_dc_since() -> None:
     assert lost_idle_nodes((here("n1"), here("n2", phase=JoinPhase.GONE)), rows, tuple(rows), {}) == ()
 
 
-def test_two_nodes_that_lose_each_other_do_not_both_spare_the_other() -> None:
+def test_two_partitioned_nodes_do_not_exempt_each_other() -> None:
     """Both were held back: n1 as DC, with nothing to run. Both would start everything."""
     rows = {"n1": HELD, "n3": HELD}
     assert lost_idle_nodes((here("n1"),), rows, tuple(rows), {}) == ("n3",)

@@ -43,12 +43,12 @@ def test_a_new_view_leads_to_an_election_from_every_state_but_the_last() -> None
             assert step(state, FsaInput.VIEW).state is State.ELECTION
 
 
-def test_whoever_may_be_dc_resigns_when_the_view_is_lost() -> None:
+def test_dc_resigns_when_membership_is_lost() -> None:
     for state in (State.INTEGRATION, State.FINALIZE_JOIN, State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
         assert step(state, FsaInput.VIEW_LOST) == FsaStep(State.STARTING, (FsaAction.RESIGN, FsaAction.FORGET_DC))
 
 
-def test_an_impossible_pair_ends_the_process_with_its_reason() -> None:
+def test_invalid_input_for_a_state_aborts_with_the_reason() -> None:
     assert isinstance(TABLE[State.NOT_DC][FsaInput.GRAPH], Impossible)
     with pytest.raises(AssertionError, match="valid only on the DC"):
         step(State.NOT_DC, FsaInput.GRAPH)

@@ -1,4 +1,4 @@
-"""Timers can be compared, listed and told apart by whose they are."""
+"""Comparison, listing and ownership of the controller's timers."""
 
 from crmd.dc.transition import ACTION_TIMER
 from crmd.member.election import VOTE_TIMER
@@ -6,7 +6,7 @@ from crmd.timers import TimerOwner, Timers, timer_of
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 
-def test_a_timer_comes_back_from_the_shell_as_it_was() -> None:
+def test_timer_round_trips_through_the_io_shell() -> None:
     timer = ACTION_TIMER.of(17, 4)
     assert timer_of(timer.name) == timer
     assert timer.of() == ACTION_TIMER
@@ -14,7 +14,7 @@ def test_a_timer_comes_back_from_the_shell_as_it_was() -> None:
     assert timer_of("fence:1") is None
 
 
-def test_those_that_are_set_are_listed_the_next_first() -> None:
+def test_pending_timers_are_listed_in_deadline_order() -> None:
     timers = Timers()
     timers.record(VOTE_TIMER.at(900))
     timers.record(ACTION_TIMER.of(1, 2).at(500))
@@ -26,7 +26,7 @@ def test_those_that_are_set_are_listed_the_next_first() -> None:
     assert timers.waiting == ()
 
 
-def test_a_controller_says_what_it_waits_for_and_only_a_dc_has_a_dcs_timers() -> None:
+def test_controller_lists_its_timers_and_only_the_dc_has_dc_timers() -> None:
     cluster = running_cluster("n1", "n2", cib=cib(dummy("a")))
     owners = {}
     for name in ("n1", "n2"):

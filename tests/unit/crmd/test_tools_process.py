@@ -1,4 +1,4 @@
-"""The process that carries out the command line tools' calls lives with the controller."""
+"""The controller supervises the server process for the command-line tools."""
 
 import asyncio
 from pathlib import Path
@@ -9,7 +9,7 @@ from crmd.daemon import cli_server_process
 from ipc.log.record import Note
 
 
-def test_it_is_started_again_and_ends_with_the_controller(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_server_is_restarted_and_exits_with_the_controller(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cli_server_process, "BEGIN_S", 0.0)
     monkeypatch.setattr(cli_server_process, "PAUSE_S", 0.01)
     notes: list[Note] = []
@@ -33,6 +33,6 @@ def test_it_is_started_again_and_ends_with_the_controller(tmp_path: Path, monkey
     assert not Path(f"/proc/{asyncio.run(live())}").exists()
 
 
-def test_nothing_runs_where_no_launcher_is_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_server_does_not_start_without_a_launcher(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cli_server_process, "launchers_installed", lambda: False)
     asyncio.run(asyncio.wait_for(cli_server_process.ToolsProcess(lambda _note: None).keep(), 5))

@@ -1,4 +1,4 @@
-"""A graph is carried out in order, every action once, and an abort lets nothing new start."""
+"""A transition executes each action once, in dependency order, and starts no new action after an abort."""
 
 from crmd.dc.in_flight_load import Load
 from crmd.dc.transition import ACTION_TIMER, Completed, Fire, Progress, Transition
@@ -84,7 +84,7 @@ def test_an_action_starts_when_all_its_inputs_are_confirmed() -> None:
     assert Completed(3, "", 0) in transition.confirm(3, T0)
 
 
-def test_a_transition_is_in_vain_when_something_failed_and_nothing_but_pseudo_actions_was_done() -> None:
+def test_failed_transition_with_only_pseudo_actions_done_made_no_progress() -> None:
     transition = Run(1, graph((pseudo(1), ()), (operation(2, "monitor"), (1,)), (operation(3, "stop"), ())), "u")
     transition.start(T0)
     assert not transition.in_vain
@@ -101,7 +101,7 @@ def test_a_pseudo_action_is_done_at_once() -> None:
     assert transition.progress(2) is Progress.CONFIRMED
 
 
-def test_what_needs_a_failed_action_never_starts() -> None:
+def test_dependents_of_a_failed_action_never_start() -> None:
     transition = Run(1, graph((operation(1, "start"), ()), (operation(2, "start"), (1,))), "u")
     transition.start(T0)
 
@@ -111,7 +111,7 @@ def test_what_needs_a_failed_action_never_starts() -> None:
     assert Completed(1, "", 2) in effects
 
 
-def test_after_an_abort_nothing_new_starts_and_what_is_in_flight_is_awaited() -> None:
+def test_abort_starts_nothing_new_and_awaits_in_flight_actions() -> None:
     transition = Run(
         1, graph((operation(1, "stop"), ()), (operation(2, "stop"), ()), (operation(3, "start"), (1,))), "u"
     )
@@ -122,7 +122,7 @@ def test_after_an_abort_nothing_new_starts_and_what_is_in_flight_is_awaited() ->
     assert transition.confirm(2, T0)[-1] == Completed(1, "configuration changed", 1)
 
 
-def test_an_abort_lets_pass_what_has_at_least_its_priority() -> None:
+def test_abort_allows_actions_with_at_least_its_priority() -> None:
     transition = Run(
         1,
         graph((operation(1, "stop"), ()), (operation(2, "notify"), (1,)), priorities={2: 1_000_000}),
@@ -134,14 +134,14 @@ def test_an_abort_lets_pass_what_has_at_least_its_priority() -> None:
     assert fired(transition.confirm(1, T0)) == [2]
 
 
-def test_batch_limit_bounds_what_is_in_flight() -> None:
+def test_batch_limit_restricts_in_flight_actions() -> None:
     transition = Run(1, graph(*((operation(n, "monitor"), ()) for n in range(1, 6)), batch_limit=2), "u")
 
     assert fired(transition.start(T0)) == [1, 2]
     assert fired(transition.confirm(2, T0)) == [3]
 
 
-def test_a_node_gets_no_more_than_its_executor_runs_at_once_and_others_need_not_wait_for_it() -> None:
+def test_per_node_limit_does_not_delay_other_nodes() -> None:
     steps: list[tuple[Action, tuple[int, ...]]] = [(operation(n, "monitor"), ()) for n in range(NODE_JOBS_MAX + 2)]
     transition = Run(1, graph(*steps, (operation(999, "monitor", "n2"), ())), "u")
 
@@ -170,14 +170,14 @@ def test_a_result_that_comes_twice_counts_once() -> None:
     assert transition.fail(1, T0) == []
 
 
-def test_a_lost_action_has_a_timer_of_its_timeout_and_the_cluster_delay() -> None:
+def test_action_timer_is_its_timeout_plus_cluster_delay() -> None:
     transition = Run(1, graph((operation(1, "start", timeout="10000", start_delay="500"), ())), "u")
 
     assert ACTION_TIMER.of(1, 1).at(5_070_500) in transition.start(Milliseconds(5_000_000))
     assert ACTION_TIMER.of(1, 1).off() in transition.confirm(1, T0)
 
 
-def test_fencing_is_waited_for_without_a_timer_of_the_engine() -> None:
+def test_fencing_action_has_no_transition_timer() -> None:
     fence = Action(1, CRM_EVENT, "stonith", "stonith-n2-reboot", "n2", "n2")
     transition = Run(1, graph((fence, ()), (operation(2, "start"), (1,))), "u")
 
@@ -213,7 +213,7 @@ def test_the_transition_key_names_action_transition_expected_code_and_controller
     assert effect.key == "4:17:7:uuid"
 
 
-def test_limits_count_what_is_in_flight_in_other_transitions_too() -> None:
+def test_limits_include_actions_from_other_transitions() -> None:
     load = Load()
     outbox = Outbox()
     older = Transition(outbox, 1, graph((operation(1, "start"), ())), "u", load)
@@ -230,7 +230,7 @@ def test_limits_count_what_is_in_flight_in_other_transitions_too() -> None:
     assert fired(take(outbox)) == [2]
 
 
-def test_what_may_still_start_after_an_abort_is_under_way_too() -> None:
+def test_actions_that_may_start_after_an_abort_are_pending() -> None:
     steps = (
         (operation(1, "start"), ()),
         (operation(2, "start"), (1,)),
@@ -246,14 +246,14 @@ def test_what_may_still_start_after_an_abort_is_under_way_too() -> None:
     assert transition.busy == {Busy("r4", "n1")}
 
 
-def test_a_fencing_concerns_more_than_resources() -> None:
+def test_fencing_is_not_scoped_to_resources() -> None:
     transition = Run(1, graph((Action(1, CRM_EVENT, "stonith", "stonith-n2", "n2"), ())), "u")
     transition.start(T0)
 
     assert transition.busy is None
 
 
-def test_a_migration_concerns_both_nodes() -> None:
+def test_migration_involves_both_nodes() -> None:
     migration = operation(1, "migrate_to", migrate_source="n1", migrate_target="n2")
     transition = Run(1, graph((migration, ())), "u")
     transition.start(T0)
@@ -261,7 +261,7 @@ def test_a_migration_concerns_both_nodes() -> None:
     assert transition.busy == {Busy("r1", "n1"), Busy("r1", "n2")}
 
 
-def test_an_abort_before_the_begin_lets_nothing_start_whatever_its_priority() -> None:
+def test_abort_before_the_start_blocks_all_priorities() -> None:
     transition = Run(1, graph((operation(1, "start"), ()), priorities={1: 1_000_000}), "u")
 
     assert fired(transition.abort("x", T0)) == []

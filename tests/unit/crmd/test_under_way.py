@@ -1,4 +1,4 @@
-"""Operations that take long stand in the history as under way, and never any longer."""
+"""Slow operations are recorded in the history as pending, but only while they run."""
 
 import pytest
 
@@ -38,7 +38,7 @@ def starting(start: str = "") -> Stage:
     return cluster
 
 
-def test_a_start_that_takes_long_is_told_with_its_beginning_and_gives_way_to_its_result() -> None:
+def test_slow_start_is_pending_with_its_start_time_until_it_completes() -> None:
     cluster = starting()
     began = cluster.now
     assert under_way(cluster) == []
@@ -56,7 +56,7 @@ def test_a_start_that_takes_long_is_told_with_its_beginning_and_gives_way_to_its
     everything_runs_once(cluster, "a", "b")
 
 
-def test_what_is_quick_is_never_told() -> None:
+def test_fast_operation_is_never_recorded_as_pending() -> None:
     cluster = two()
 
     written = [note for note in cluster.told("transition.over") if "is complete" in note]
@@ -64,7 +64,7 @@ def test_what_is_quick_is_never_told() -> None:
     assert under_way(cluster) == []
 
 
-def test_an_operation_can_be_kept_out_of_the_history() -> None:
+def test_recording_of_pending_operations_can_be_disabled() -> None:
     cluster = starting('record-pending="false"')
     cluster.run(3000)
 
@@ -72,7 +72,7 @@ def test_an_operation_can_be_kept_out_of_the_history() -> None:
 
 
 @pytest.mark.parametrize("successor_waits", [True, False])
-def test_the_next_dc_knows_since_when_a_start_is_under_way(successor_waits: bool) -> None:
+def test_new_dc_knows_the_start_time_of_a_pending_operation(successor_waits: bool) -> None:
     cluster = starting()
     cluster.run(2100)
     node, dc = cluster.where("a")[0], cluster.acting_dc()
@@ -89,7 +89,7 @@ def test_the_next_dc_knows_since_when_a_start_is_under_way(successor_waits: bool
     everything_runs_once(cluster, "a", "b")
 
 
-def test_what_a_lost_executor_was_at_is_not_under_way_any_more() -> None:
+def test_executor_loss_clears_pending_operations() -> None:
     cluster = starting()
     cluster.run(2100)
     node = cluster.where("a")[0]
@@ -103,7 +103,7 @@ def test_what_a_lost_executor_was_at_is_not_under_way_any_more() -> None:
     everything_runs_once(cluster, "a", "b")
 
 
-def test_a_lost_node_is_at_nothing() -> None:
+def test_node_loss_clears_pending_operations() -> None:
     cluster = starting()
     cluster.run(2100)
     cluster.crash_and_view(cluster.where("a")[0])
@@ -134,7 +134,7 @@ def test_a_first_monitor_that_takes_long_and_fails_leaves_only_its_failure() -> 
     assert under_way(cluster) == []
 
 
-def test_a_stop_that_takes_long_is_told() -> None:
+def test_slow_stop_is_recorded_as_pending() -> None:
     cluster = two()
     node = cluster.where("a")[0]
     cluster.results[node, "a", "stop"] = (-1, 3000)
@@ -147,7 +147,7 @@ def test_a_stop_that_takes_long_is_told() -> None:
     everything_runs_once(cluster)
 
 
-def test_a_monitor_that_a_stop_of_a_later_term_ended_is_not_under_way_any_more() -> None:
+def test_stop_in_a_later_term_clears_a_pending_monitor() -> None:
     cluster = Stage("n1", "n2", cib=cib(dummy("a")))
     for node in cluster.names:
         cluster.results[node, "a", "monitor"] = (-1, 20_000)
@@ -165,7 +165,7 @@ def test_a_monitor_that_a_stop_of_a_later_term_ended_is_not_under_way_any_more()
     everything_runs_once(cluster, "a")
 
 
-def test_an_order_that_a_stalled_member_never_took_does_not_stay_under_way_in_the_next_term() -> None:
+def test_request_unseen_by_a_stalled_member_is_not_pending_in_the_next_term() -> None:
     cluster = two()
     resource = next(name for name in "abc" if cluster.where(name) == ["n2"] and name != "b")
     cluster.stall_controller("n2")

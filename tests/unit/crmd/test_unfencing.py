@@ -1,4 +1,4 @@
-"""A node gets its disks back before anything runs on it: once in each of its lives, and when a device has changed."""
+"""A node is unfenced before it runs resources: once per incarnation, and again after a device changes."""
 
 from cib.requests import Request
 from crmd.messages import ApplyCib
@@ -28,7 +28,7 @@ def let_in(cluster: Stage) -> list[str]:
     return [line.split(None, 1)[1] for line in cluster.trace if " lets " in line]
 
 
-def test_each_node_is_let_in_by_every_device_before_it_starts_anything() -> None:
+def test_every_device_unfences_each_node_before_any_start() -> None:
     cluster = started(fabric("san-a"), fabric("san-b"))
     assert sorted(let_in(cluster)) == [f"san-{each} lets n{node} in" for each in "ab" for node in (1, 2, 3)]
     everything_runs_once(cluster)
@@ -40,7 +40,7 @@ def test_each_node_is_let_in_by_every_device_before_it_starts_anything() -> None
     assert int(attributes_of(cluster, "n1")["#node-unfenced"]) > 0
 
 
-def test_it_is_done_once_and_again_for_a_new_life_of_the_node() -> None:
+def test_node_is_unfenced_once_per_incarnation() -> None:
     cluster = started(fabric("san"))
     cluster.trace.clear()
     cluster.run(1000)
@@ -59,7 +59,7 @@ def test_it_is_done_once_and_again_for_a_new_life_of_the_node() -> None:
     assert let_in(cluster) == ["san lets n3 in"]
 
 
-def test_a_device_with_other_parameters_lets_all_nodes_in_again() -> None:
+def test_device_parameter_change_unfences_all_nodes_again() -> None:
     cluster = started(fabric("san"))
     cluster.trace.clear()
     other_key = (
@@ -73,7 +73,7 @@ def test_a_device_with_other_parameters_lets_all_nodes_in_again() -> None:
     everything_runs_once(cluster)
 
 
-def test_the_last_node_lets_itself_in() -> None:
+def test_last_node_unfences_itself() -> None:
     """Nobody else is there who could tell the device."""
     document = cib(fabric("san"), *STACK, nodes=("n1",)).replace(OFF, ON)
     cluster = running_cluster("n1", cib=document)

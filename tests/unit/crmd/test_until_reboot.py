@@ -1,4 +1,4 @@
-"""Attributes until the next start end there, whoever wrote them under whatever ids, and however the node comes back."""
+"""Transient attributes are cleared when their node restarts, regardless of their XML IDs and of how it rejoins."""
 
 import pytest
 
@@ -33,14 +33,16 @@ def values(cluster: Stage) -> list[str]:
 @pytest.mark.parametrize("form", FOREIGN)
 @pytest.mark.parametrize("name", ["standby", "it's"])
 @pytest.mark.parametrize(("value", "after"), [(None, []), ("7", ["7"]), ("value++", ["4"])])
-def test_a_change_finds_what_another_program_wrote(form: str, name: str, value: str | None, after: list[str]) -> None:
+def test_update_finds_an_attribute_written_by_another_program(
+    form: str, name: str, value: str | None, after: list[str]
+) -> None:
     cluster = written("n2", form, f'name="{name}" value="3"')
     cluster.ask("n1", UpdateAttribute(2, "n2", name, value, "reboot"))
     assert values(cluster) == after
 
 
 @pytest.mark.parametrize("form", FOREIGN)
-def test_it_ends_when_the_node_starts_again(form: str) -> None:
+def test_attribute_is_cleared_when_the_node_restarts(form: str) -> None:
     cluster = written("n2", form)
     cluster.stop_node("n2")
     cluster.run_until(lambda: cluster.state("n1").members == ("n1",))
@@ -52,7 +54,7 @@ def test_it_ends_when_the_node_starts_again(form: str) -> None:
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
-def test_it_ends_too_where_the_node_is_back_before_it_was_missed(node: str) -> None:
+def test_attribute_is_cleared_if_the_node_rejoins_before_its_loss_is_detected(node: str) -> None:
     cluster = written(node)
     cluster.power_cut(node)
     cluster.boot(node)
@@ -61,7 +63,7 @@ def test_it_ends_too_where_the_node_is_back_before_it_was_missed(node: str) -> N
     assert values(cluster) == []
 
 
-def test_it_ends_too_where_the_controller_comes_long_after_its_node() -> None:
+def test_attribute_is_cleared_if_the_controller_starts_late() -> None:
     cluster = written("n2")
     cluster.crash_and_view("n2", detect_ms=10)
     values(cluster)
@@ -74,7 +76,7 @@ def test_it_ends_too_where_the_controller_comes_long_after_its_node() -> None:
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
-def test_it_stays_where_only_the_controller_starts_again(node: str) -> None:
+def test_attribute_survives_a_controller_restart(node: str) -> None:
     cluster = written(node)
     cluster.kill_controller(node)
     cluster.run(3000)
@@ -85,7 +87,7 @@ def test_it_stays_where_only_the_controller_starts_again(node: str) -> None:
     ("value", "lifetime", "dampen_ms"),
     [("true", "reboot", 0), ("true", "reboot", 5000), (None, "reboot", 0), ("1", "forever", 0), (None, "forever", 0)],
 )
-def test_a_node_that_is_not_there_gets_none(value: str | None, lifetime: str, dampen_ms: int) -> None:
+def test_absent_node_gets_no_attribute(value: str | None, lifetime: str, dampen_ms: int) -> None:
     cluster = running_cluster("n1", "n2", cib=cib())
     cluster.ask("n1", UpdateAttribute(2, "n9", "terminate", value, lifetime, dampen_ms=dampen_ms))
     cluster.run(6000)
@@ -93,7 +95,7 @@ def test_a_node_that_is_not_there_gets_none(value: str | None, lifetime: str, da
     assert b'"n9"' not in cluster.controller("n1").document.to_bytes()
 
 
-def test_a_node_is_found_in_any_case() -> None:
+def test_node_lookup_is_case_insensitive() -> None:
     cluster = written("n2")
     cluster.ask("n1", UpdateAttribute(2, "N2", "standby", "off", "reboot"))
     assert values(cluster) == ["off"]

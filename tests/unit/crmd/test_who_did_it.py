@@ -1,4 +1,4 @@
-"""The history of fencing and the DC's log name who asked, with program and node, whichever node the tool was at."""
+"""The fencing history and the DC's log name the user, program and node that made a request."""
 
 import msgspec
 import pytest
@@ -17,7 +17,7 @@ def asked(cluster: Stage, node: str, request: ClientRequest, asker: str) -> None
 
 
 @pytest.mark.parametrize("as_dc", [True, False])
-def test_every_node_knows_who_wanted_a_node_fenced(*, as_dc: bool) -> None:
+def test_fencing_requester_is_recorded_on_every_node(*, as_dc: bool) -> None:
     cluster = three(stonith=True)
     others = [name for name in cluster.names if name != cluster.acting_dc()]
     asker, victim = (cluster.acting_dc() if as_dc else others[0]), others[1]
@@ -34,7 +34,7 @@ def test_every_node_knows_who_wanted_a_node_fenced(*, as_dc: bool) -> None:
         assert [record.client for record in records.records if record.target == victim] == [ANNA.format(asker)]
 
 
-def test_the_dc_says_for_whom_it_cleans_up() -> None:
+def test_dc_logs_the_cleanup_requester() -> None:
     cluster = three()
     (other, _) = (name for name in cluster.names if name != cluster.acting_dc())
     asked(cluster, other, CleanupResource(1, "a"), f"crm.7 (anna on {other})")
@@ -44,7 +44,7 @@ def test_the_dc_says_for_whom_it_cleans_up() -> None:
     ]
 
 
-def test_a_request_of_a_released_member_names_the_node() -> None:
+def test_request_from_a_released_version_names_the_node() -> None:
     """It says nothing of the asker, and ignores what is said to it."""
 
     class Released(msgspec.Struct, frozen=True, tag="Forward"):

@@ -1,4 +1,4 @@
-"""Stand-ins for tests of a part that has to be given those for remote machines, where there are none."""
+"""Placeholder remote-node dependencies for component tests that use no remote nodes."""
 
 from unittest.mock import Mock
 

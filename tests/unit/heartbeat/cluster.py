@@ -1,7 +1,7 @@
-"""Several `HeartbeatNode`s over a virtual network and virtual disks, in virtual time.
+"""Several `HeartbeatNode`s with a simulated network, disks and clock.
 
-A small shell over the cores: it performs their effects with delays that a seeded generator chooses, and checks what
-must hold after each installation. No streams are connected; membership is what is looked at.
+The harness performs the cores' effects with seeded random delays, and checks the invariants after each view is
+installed. It covers only membership and connects no streams.
 """
 
 import heapq

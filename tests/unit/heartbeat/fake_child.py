@@ -1,4 +1,4 @@
-"""Stands in for lrmd and crmd in tests of the daemon: attaches, answers, and writes down what it is told."""
+"""A fake lrmd or crmd for daemon tests. It attaches, replies and records the messages that it receives."""
 
 import asyncio
 import fcntl

@@ -1,4 +1,4 @@
-"""A random history of faults for a cluster of `HeartbeatNode`s, from one seed."""
+"""Seeded random fault schedules for a cluster of `HeartbeatNode`s."""
 
 from random import Random
 

@@ -1,4 +1,4 @@
-"""The daemon as a process of its own, with stand-ins for its children."""
+"""Run the heartbeat daemon in a separate process with fake child daemons."""
 
 import sys
 from pathlib import Path

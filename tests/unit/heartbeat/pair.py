@@ -1,4 +1,4 @@
-"""Two nodes with what decides between them: an arbiter, an address of `ping`, both, or nothing."""
+"""A simulated two-node cluster with an arbiter, a ping address, both, or no tiebreaker."""
 
 from collections.abc import Iterable
 

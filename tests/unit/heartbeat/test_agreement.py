@@ -51,20 +51,20 @@ def test_a_view_of_one_needs_no_messages() -> None:
     assert len(agreed(effects)) == 1
 
 
-def test_the_vote_of_another_life_does_not_count() -> None:
+def test_vote_from_another_incarnation_is_ignored() -> None:
     agreement, _ = node()
     agreement.propose((A, B), (0, 0), NOW)
     assert agreement.accepted(Accept(Member("b", 2), ViewId(1, "a"))) == []
 
 
-def test_a_proposal_goes_above_every_number_that_was_heard_of() -> None:
+def test_proposal_number_exceeds_all_known_numbers() -> None:
     agreement, _ = node(voted=4)
     agreement.see_number(9)
     agreement.propose((A, B), (0, 0), NOW)
     assert agreement.voted == 10
 
 
-def test_who_did_not_answer_is_asked_again_until_the_round_ends() -> None:
+def test_proposal_is_resent_to_silent_members_until_the_round_ends() -> None:
     agreement, _ = node()
     agreement.propose((A, B, C), (0, 0, 0), NOW)
     agreement.accepted(Accept(C, ViewId(1, "a")))
@@ -75,7 +75,7 @@ def test_who_did_not_answer_is_asked_again_until_the_round_ends() -> None:
     assert effects[-1] == RoundFailed(View(1, "a", (A, B, C)), missing=("b",))
 
 
-def test_one_refusal_ends_the_round_and_tells_what_to_go_above() -> None:
+def test_rejection_ends_the_round_and_reports_the_number_to_exceed() -> None:
     agreement, _ = node()
     agreement.propose((A, B, C), (0, 0, 0), NOW)
     effects = agreement.refused(Refuse(C, ViewId(1, "a"), voted=7, reason="number"))
@@ -115,7 +115,7 @@ def test_a_vote_that_never_reached_the_disk_uses_up_no_number() -> None:
     assert agreement.voted == 1
 
 
-def test_what_is_installed_elsewhere_is_agreed_if_this_node_voted_for_it() -> None:
+def test_view_installed_elsewhere_is_agreed_if_this_node_voted_for_it() -> None:
     agreement, _ = node()
     agreement.vote(proposal(1), NOW)
     assert agreement.installed_elsewhere(ViewId(1, "c")) == []
@@ -123,14 +123,14 @@ def test_what_is_installed_elsewhere_is_agreed_if_this_node_voted_for_it() -> No
     assert agreement.installed_elsewhere(ViewId(1, "b")) == []
 
 
-def test_a_forgotten_vote_installs_nothing() -> None:
+def test_discarded_vote_installs_no_view() -> None:
     agreement, _ = node()
     agreement.vote(proposal(1), NOW)
     agreement.forget_ballot()
     assert agreement.installed_elsewhere(ViewId(1, "b")) == []
 
 
-def test_a_withdrawn_proposal_holds_its_voters_no_more_but_their_vote_stays_used() -> None:
+def test_withdrawn_proposal_releases_voters_but_its_number_stays_used() -> None:
     agreement, _ = node()
     agreement.vote(proposal(1), NOW)
     agreement.withdrawn(ViewId(1, "c"))
@@ -141,7 +141,7 @@ def test_a_withdrawn_proposal_holds_its_voters_no_more_but_their_vote_stays_used
     assert agreement.may_vote(2)
 
 
-def test_votes_that_are_missing_are_asked_for_by_name_and_the_later_the_more_they_are() -> None:
+def test_missing_votes_are_requested_with_a_delay_that_grows_with_their_count() -> None:
     many = tuple(Member(f"b{number:02}", 1) for number in range(32))
     agreement, _ = node()
     first = agreement.propose((A, *many), (0,) * 33, NOW)

@@ -1,4 +1,4 @@
-"""What ha.cf has to say alike on all nodes, and what a node that is gone leaves in it."""
+"""Settings in ha.cf that must match on all nodes, and lines left over from removed nodes."""
 
 import socket
 from pathlib import Path
@@ -48,18 +48,18 @@ def told(*members: NodeFiles) -> list[str]:
         *("wait_for_all on", "ping 10.0.0.9", "streamport 700", "udpport 700\nbcast eth1"),
     ],
 )
-def test_who_differs_is_named_and_no_restart_is_advised(line: str) -> None:
+def test_differing_node_is_named_and_no_restart_is_advised(line: str) -> None:
     found = told(member("n1"), member("n2"), member("n3", file=f"{line}\ndebug 1"))
     assert any(each.startswith(f"n3 has another {line.split()[0]} than n1 and n2 (") for each in found)
     assert not any("heartbeat re" in each for each in found)
 
 
-def test_what_means_the_same_or_is_a_nodes_own_is_no_difference() -> None:
+def test_equivalent_and_node_specific_settings_are_not_differences() -> None:
     own = config("deadtime 5000ms\nauto_failback legacy\nlogfile /var/log/x\nwatchdog /dev/watchdog\nbcast eth7")
     assert list(differences({"n1": cluster_wide_values(config()), "n2": cluster_wide_values(own)})) == []
 
 
-def test_a_change_of_all_files_is_told_until_each_node_has_it() -> None:
+def test_unapplied_change_is_reported_until_all_nodes_apply_it() -> None:
     new = "deadtime 30"
     found = told(member("n1", new, new), member("n2", new, new), member("n3", "", new))
     assert found == [
@@ -70,13 +70,13 @@ def test_a_change_of_all_files_is_told_until_each_node_has_it() -> None:
     ]
 
 
-def test_a_member_of_an_earlier_version_is_not_called_alike() -> None:
+def test_older_version_is_not_reported_as_matching() -> None:
     old = member("n3", file="")
     old = msgspec.structs.replace(old, taken=msgspec.structs.replace(old.taken, settings=()))
     assert any("not reported by n3" in each.well for each in compare([member("n1"), member("n2"), old], (), 0))
 
 
-def test_an_address_that_no_node_has_is_told_only_when_all_are_there() -> None:
+def test_unused_address_is_reported_only_when_all_nodes_are_online() -> None:
     stale = member("n1", named=("10.0.0.4",))
     (found,) = told(stale, member("n2"), member("n3"))
     assert found.startswith("ha.cf on n1 has a ucast line for 10.0.0.4, which does not belong to any node")
@@ -85,7 +85,7 @@ def test_an_address_that_no_node_has_is_told_only_when_all_are_there() -> None:
     assert unused_addresses(now, gone="n3") == {"n1": ["10.0.0.3"], "n2": ["10.0.0.3"]}
 
 
-def test_a_node_takes_its_ucast_lines_along() -> None:
+def test_removing_a_node_removes_its_ucast_lines() -> None:
     kept = "ucast eth0 10.0.0.1\nucast eth0 10.0.0.30\nucast eth1 n1\n"
     text = f"node n1 n3\n{kept}ucast eth0 10.0.0.3 # n3\nucast eth1 N3\n"
     assert without_node(text, "n3", ["10.0.0.3"]) == f"node n1\n{kept}"
@@ -99,7 +99,7 @@ def test_the_last_line_of_a_link_stays_for_the_next_node() -> None:
     assert with_node(alone, "n4", [("eth0", "10.0.0.4")]).endswith("ucast eth0 10.0.0.4\n")
 
 
-def test_a_socket_that_is_left_of_the_last_run_is_nobody_to_ask(tmp_path: Path) -> None:
+def test_stale_socket_is_treated_as_a_stopped_daemon(tmp_path: Path) -> None:
     directories = NodeDirectories(*[tmp_path] * 4)
     (tmp_path / "ha.cf").write_text(USUAL.replace("bcast eth0", "ucast lo 127.0.0.1"))
     (tmp_path / "authkeys").write_text("auth 1\n1 sha256 secret\n")

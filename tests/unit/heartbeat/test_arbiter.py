@@ -1,4 +1,4 @@
-"""The arbiter's core: to whom it gives its vote, and when it takes it back."""
+"""The rules by which the arbiter grants and revokes its vote."""
 
 import msgspec
 
@@ -43,21 +43,21 @@ def test_the_first_of_two_gets_the_vote_and_keeps_it() -> None:
     assert [bench.ask("a"), bench.ask("b"), bench.ask("a", view=6), bench.ask("b")] == ["a", "a", "a", "a"]
 
 
-def test_who_hears_the_other_again_gives_it_back() -> None:
+def test_holder_returns_the_vote_when_its_peer_is_reachable_again() -> None:
     bench = Bench()
     bench.ask("a")
     assert bench.ask("a", wants=False) == ""
     assert bench.ask("b") == "b"
 
 
-def test_a_view_of_both_after_the_vote_was_given_ends_it_though_the_holder_said_nothing() -> None:
+def test_later_joint_view_revokes_the_vote_without_the_holder() -> None:
     bench = Bench()
     bench.ask("a", view=5)
     assert bench.ask("b", together=5) == "a", "they were together before"
     assert bench.ask("b", together=6) == "b"
 
 
-def test_a_vote_moves_where_the_holder_is_off_for_certain_and_not_heard() -> None:
+def test_vote_moves_if_the_holder_is_confirmed_down_and_silent() -> None:
     bench = Bench()
     bench.ask("a")
     assert bench.ask("b", down=True) == "a"
@@ -66,13 +66,13 @@ def test_a_vote_moves_where_the_holder_is_off_for_certain_and_not_heard() -> Non
     assert bench.ask("b", down=True) == "b"
 
 
-def test_what_was_sent_to_an_arbiter_before_this_one_changes_nothing() -> None:
+def test_request_sent_before_an_arbiter_restart_is_ignored() -> None:
     bench = Bench({PAIR: CastingVote("a", 5)})
     assert bench.ask("a", wants=False, arbiter=6) == ""
     assert bench.arbiter.votes == {PAIR: CastingVote("a", 5)}
 
 
-def test_an_arbiter_that_was_restarted_does_not_say_that_it_misses_who_has_the_vote() -> None:
+def test_restarted_arbiter_does_not_report_the_holder_as_missing() -> None:
     bench = Bench({PAIR: CastingVote("a", 5)})
     question = Ask(Member("b", 1), 1, ME.generation, ("a", "b"), 5, 0, wants=True, holds=False, down=False)
     answer = bench.arbiter.handle_request(question, Milliseconds(HEARD_MS - 1))
@@ -81,14 +81,14 @@ def test_an_arbiter_that_was_restarted_does_not_say_that_it_misses_who_has_the_v
     assert answer == ArbiterAnswer(ME, 2, "a", heard=False)
 
 
-def test_old_questions_are_not_answered() -> None:
+def test_stale_requests_are_ignored() -> None:
     bench = Bench()
     bench.ask("a", sequence=8)
     assert bench.ask("a", wants=False, sequence=7) is None
     assert bench.arbiter.votes[PAIR].holder == "a"
 
 
-def test_an_arbiter_that_lost_its_disk_waits_for_who_had_the_vote() -> None:
+def test_arbiter_that_lost_its_state_waits_for_the_previous_holder() -> None:
     bench = Bench({})
     assert bench.ask("b") == ""
     assert bench.ask("a", holds=True) == "a"
@@ -98,5 +98,5 @@ def test_an_arbiter_that_lost_its_disk_waits_for_who_had_the_vote() -> None:
     assert other.ask("b") == "b"
 
 
-def test_a_stranger_gets_no_answer() -> None:
+def test_unknown_node_gets_no_reply() -> None:
     assert Bench().ask("c") is None

@@ -1,4 +1,4 @@
-"""The arbiter's shell: sealed questions, answers after the disk, and what survives a restart."""
+"""The arbiter daemon authenticates requests and persists its vote before it replies."""
 
 import io
 from pathlib import Path
@@ -39,7 +39,7 @@ class Node:
         return answer
 
 
-def test_a_vote_is_on_the_disk_and_outlives_the_arbiter(tmp_path: Path) -> None:
+def test_vote_is_persisted_across_restarts(tmp_path: Path) -> None:
     path, log, node = tmp_path / "arbiter.state", io.StringIO(), Node()
     served = ArbiterServer("third", path, KEYS, log)
     first, second = node.ask(served), node.ask(served)
@@ -59,7 +59,7 @@ def test_a_vote_is_on_the_disk_and_outlives_the_arbiter(tmp_path: Path) -> None:
     assert answer.holder == "a"
 
 
-def test_who_speaks_for_another_or_has_no_key_is_not_answered(tmp_path: Path) -> None:
+def test_spoofed_and_unauthenticated_requests_get_no_reply(tmp_path: Path) -> None:
     log, node = io.StringIO(), Node()
     served = ArbiterServer("third", tmp_path / "arbiter.state", KEYS, log)
     assert node.ask(served, sender=Member("b", 1)) is None
@@ -67,7 +67,7 @@ def test_who_speaks_for_another_or_has_no_key_is_not_answered(tmp_path: Path) ->
     assert "signed by a claims to be from b" in log.getvalue()
 
 
-def test_a_state_that_is_none_is_told_and_kept(tmp_path: Path) -> None:
+def test_corrupt_state_file_is_reported_and_preserved(tmp_path: Path) -> None:
     path = tmp_path / "arbiter.state"
     path.write_text("{}")
     with pytest.raises(ValueError, match="the state file is corrupt"):
@@ -75,12 +75,12 @@ def test_a_state_that_is_none_is_told_and_kept(tmp_path: Path) -> None:
     assert path.read_text() == "{}"
 
 
-def test_systemd_is_not_asked_for_an_arbiter_without_keys(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_arbiter_unit_is_not_started_without_keys(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["arbiter", "--enable", "--config", str(tmp_path)]) == 6
     assert "copy it from a node of the cluster first" in capsys.readouterr().err
 
 
-def test_an_address_of_this_node_tells_nothing_of_the_network() -> None:
+def test_local_address_is_not_evidence_of_connectivity() -> None:
     pings = Pings(("127.0.0.1",), 1000, 1000, lambda _note: None)
     assert not pings.has_external_address
     pings.close()

@@ -1,4 +1,4 @@
-"""authkeys: methods, the file's mode and owner, and refusals that name file, line and expectation."""
+"""Parsing and permissions of authkeys. Errors name the file, the line and the expected input."""
 
 # ruff: noqa: E501 (the rows of the tables are read as lines)
 
@@ -17,14 +17,14 @@ def messages(text: str) -> list[str]:
     return [render(problem) for problem in parse_authkeys(text.encode(), PATH).problems]
 
 
-def test_the_tutorials_file_is_understood_as_printed() -> None:
+def test_tutorial_file_is_parsed_unmodified() -> None:
     result = parse_authkeys(b"auth 2\n#1 crc\n2 sha1 redhat\n#3 md5 Hello!\n", PATH)
     assert result.problems == ()
     assert result.keys is not None
     assert result.keys.active == Key(2, "sha1", b"redhat")
 
 
-def test_other_keys_stay_valid_so_that_a_key_can_be_changed_node_by_node() -> None:
+def test_inactive_keys_stay_valid_for_rolling_rotation() -> None:
     result = parse_authkeys(b"auth\t3\n1 sha1 old\n\n3 sha256 new # the next one\n", PATH)
     assert result.keys is not None
     assert sorted(result.keys.keys) == [1, 3]
@@ -85,7 +85,7 @@ def test_the_key_is_the_first_word_as_for_the_classic_program() -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-8-sig"])
-def test_the_file_may_be_saved_as_any_unicode(encoding: str) -> None:
+def test_unicode_encodings_are_accepted(encoding: str) -> None:
     found = parse_authkeys("auth 1\n1 sha1 secret\n".encode(encoding), PATH).keys
     assert found is not None
     assert found.active == Key(1, "sha1", b"secret")
@@ -116,7 +116,7 @@ def test_a_file_of_another_user_is_refused(tmp_path: Path) -> None:
     assert f"error: wrong owner: 'uid {os.getuid()}'; expected uid {os.getuid() + 1}" in render(problem)
 
 
-def test_a_right_file_is_read_and_a_directory_is_not(tmp_path: Path) -> None:
+def test_valid_file_is_read_and_a_directory_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "authkeys"
     path.write_text("auth 1\n1 sha256 secret\n")
     path.chmod(0o600)

@@ -1,4 +1,4 @@
-"""What systemd says of the node's unit, and the times that it grants."""
+"""The state and timeouts of the node's systemd unit."""
 
 import re
 from pathlib import Path
@@ -22,11 +22,11 @@ def test_a_unit_is_read_with_its_job():
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("1h 30min", 5400), ("1min 1.500000s", 61.5), ("infinity", 0)])
-def test_times_are_read_as_systemd_shows_them(text, seconds):
+def test_systemd_time_spans_are_parsed(text, seconds):
     assert read_unit("", f"TimeoutStopUSec={text}\n").stop_s_max == seconds
 
 
-def test_the_unit_ends_before_a_machine_that_goes_down_is_forced_to():
+def test_unit_stops_before_system_shutdown_is_forced():
     text = Path(heartbeat.__file__).with_name(UNIT).read_text()
     (granted,) = re.findall(r"^TimeoutStopSec=(.*)", text, re.MULTILINE)
     assert 0 < read_unit("", f"TimeoutStopUSec={granted}").stop_s_max < FORCED_AFTER_S - 90

@@ -1,4 +1,4 @@
-"""What `heartbeat check` finds besides the lines of ha.cf themselves."""
+"""The checks that `heartbeat check` performs in addition to parsing ha.cf."""
 
 from pathlib import Path
 
@@ -22,7 +22,7 @@ def checked(place: Path, stonith: str, mode: int) -> str:
     return "\n".join(found.lines)
 
 
-def test_a_password_that_every_user_can_read_is_warned_of_and_not_shown(tmp_path: Path) -> None:
+def test_world_readable_password_causes_a_warning_that_omits_it(tmp_path: Path) -> None:
     line = "stonith_host * external/ipmi n2 192.0.2.102 admin geheim lan"
     said = checked(tmp_path, line, 0o644)
     assert f"{tmp_path}/ha.cf:4: warning: stonith_host: all users can read the parameters of external/ipmi" in said
@@ -31,7 +31,7 @@ def test_a_password_that_every_user_can_read_is_warned_of_and_not_shown(tmp_path
     assert "all users" not in checked(tmp_path, line, 0o640)
 
 
-def test_the_faults_of_all_three_files_are_told_at_once(tmp_path: Path) -> None:
+def test_errors_in_all_three_files_are_reported_together(tmp_path: Path) -> None:
     (tmp_path / "ha.cf").write_text("node n1, N2\nbcast nodev9\ndeadtime soon\n")
     (tmp_path / "authkeys").write_text("auth 2\n1 sha256 secret\n")
     (tmp_path / "authkeys").chmod(0o600)
@@ -52,7 +52,7 @@ def test_a_file_without_passwords_may_be_read_by_all(tmp_path: Path, line: str) 
     assert "all users" not in checked(tmp_path, line, 0o644)
 
 
-def test_the_file_that_a_stonith_line_names_is_looked_at(tmp_path: Path) -> None:
+def test_stonith_parameter_file_is_checked(tmp_path: Path) -> None:
     parameters = tmp_path / "ipmi.conf"
     parameters.write_text("n2 192.0.2.102 admin geheim\n")
     parameters.chmod(0o644)

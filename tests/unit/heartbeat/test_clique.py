@@ -1,4 +1,4 @@
-"""Which nodes a view should have."""
+"""Selection of a fully connected set of nodes for the next view."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -35,7 +35,7 @@ def chosen(candidates: dict[str, Candidate], me: str, keep: str = "", tear: bool
     )
 
 
-def test_nodes_that_all_hear_each_other_are_one_view_in_the_order_of_their_names() -> None:
+def test_fully_connected_nodes_form_one_view_sorted_by_name() -> None:
     assert chosen(graph("ab bc ac"), "b") == "abc"
 
 
@@ -45,30 +45,30 @@ def test_a_connection_needs_both_directions() -> None:
     assert chosen(one_way, "c") == "bc"
 
 
-def test_a_node_that_hears_two_sides_takes_the_first_by_name_when_they_are_equal() -> None:
+def test_tie_between_two_sides_is_broken_by_name() -> None:
     assert chosen(graph("ab bc"), "b") == "ab"
 
 
-def test_a_node_torn_off_by_half_is_left_out_rather_than_the_two_that_it_does_not_hear() -> None:
+def test_partially_connected_node_is_excluded_instead_of_two_peers() -> None:
     """a hears d only; b, c and d hear each other."""
     torn = graph("ad bc bd cd")
     assert chosen(torn, "d", keep="abcd") == "bcd"
     assert chosen(torn, "b", keep="abcd") == "bcd"
 
 
-def test_of_two_that_do_not_hear_each_other_the_late_one_is_dropped() -> None:
+def test_late_node_of_a_disconnected_pair_is_dropped() -> None:
     """c says that it does not hear a any more; a is late here too, so c is believed."""
     assert chosen(graph("ab bc", late="a"), "b", keep="abc") == "bc"
 
 
-def test_the_members_of_the_present_view_come_before_a_larger_set_of_strangers() -> None:
+def test_current_members_are_preferred_to_a_larger_set_of_non_members() -> None:
     """m is in a view with x; p, q and r hear m but not x."""
     view = (5, "m", 2)
     candidates = graph("mx mp mq mr pq pr qr", {"m": view, "x": view})
     assert chosen(candidates, "m", keep="mx") == "mx"
 
 
-def test_strangers_may_take_a_node_out_of_its_view_only_for_a_larger_one() -> None:
+def test_node_is_taken_from_its_view_only_for_a_larger_view() -> None:
     view = (5, "b", 2)
     assert chosen(graph("ab bc", {"a": view, "b": view}), "c", tear=True) == "c"
     assert chosen(graph("ab bc bd cd", {"a": view, "b": view}), "c", tear=True) == "bcd"
@@ -90,7 +90,7 @@ EDGES = st.sets(st.sampled_from([one + other for one in NAMES for other in NAMES
 
 
 @given(EDGES)
-def test_the_choice_is_always_a_clique_with_the_chooser_that_nobody_could_join(edges: set[str]) -> None:
+def test_selection_is_a_maximal_clique_containing_the_local_node(edges: set[str]) -> None:
     candidates = graph(" ".join(sorted(edges) + [name * 2 for name in NAMES]))
     for name, me in candidates.items():
         clique = choose(me, [one for other, one in candidates.items() if other != name], frozenset((me.member,)))

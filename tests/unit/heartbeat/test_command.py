@@ -1,4 +1,4 @@
-"""The command `heartbeat`: what people see, and the exit codes of LSB init scripts."""
+"""The output and LSB exit codes of the `heartbeat` command."""
 
 import os
 import random
@@ -63,7 +63,7 @@ def test_the_status_of_a_node_that_does_not_run(here: Installation) -> None:
 
 @pytest.mark.parametrize(("arguments", "code"), [(["status"], 3), (["check"], 0), (["stop"], 0), (["--help"], 0)])
 @pytest.mark.parametrize("closed", ["stdout", "stderr"])
-def test_a_reader_that_is_gone_changes_nothing(
+def test_broken_pipe_does_not_affect_the_command(
     here: Installation, arguments: list[str], code: int, closed: str
 ) -> None:
     reader, writer = os.pipe()
@@ -76,13 +76,13 @@ def test_a_reader_that_is_gone_changes_nothing(
     assert "BrokenPipe" not in (done.stderr or "")
 
 
-def test_a_closed_output_changes_nothing_either(here: Installation) -> None:
+def test_closed_output_does_not_affect_the_command(here: Installation) -> None:
     command = ["sh", "-c", 'exec "$@" >&-', "sh", *here.command("status")]
     done = subprocess.run(command, stderr=subprocess.PIPE, text=True, timeout=120, check=False, cwd=ROOT)
     assert (done.returncode, done.stderr) == (3, "")
 
 
-def test_who_interrupts_a_stop_is_told_that_it_goes_on(here: Installation) -> None:
+def test_interrupted_stop_reports_that_it_continues(here: Installation) -> None:
     (here.base / "run").mkdir()
     with socket.socket(socket.AF_UNIX) as node:
         node.bind(str(here.base / "run/heartbeat.socket"))
@@ -97,7 +97,7 @@ def test_who_interrupts_a_stop_is_told_that_it_goes_on(here: Installation) -> No
     assert "Traceback" not in said
 
 
-def test_an_output_that_cannot_be_written_is_told(here: Installation) -> None:
+def test_unwritable_output_is_reported(here: Installation) -> None:
     with open("/dev/full", "w") as full:
         done = subprocess.run(
             here.command("status"), stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False, cwd=ROOT
@@ -107,18 +107,18 @@ def test_an_output_that_cannot_be_written_is_told(here: Installation) -> None:
     )  # fmt: skip
 
 
-def test_stopping_a_node_that_does_not_run_is_no_failure(here: Installation) -> None:
+def test_stopping_a_stopped_node_succeeds(here: Installation) -> None:
     done = here.run("stop")
     assert (done.returncode, done.stdout) == (0, "heartbeat is not running\n")
 
 
-def test_checking_a_right_configuration(here: Installation) -> None:
+def test_check_accepts_a_valid_configuration(here: Installation) -> None:
     done = here.run("check")
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout == f"{here.base}/config: the configuration of 2 nodes can be used\n"
 
 
-def test_all_problems_of_all_three_files_are_told_and_nothing_is_started(here: Installation) -> None:
+def test_errors_in_all_three_files_are_reported_and_prevent_the_start(here: Installation) -> None:
     here.put(
         "ha.cf", HA_CF.replace("auto_failback on", "auto_failback perhaps") + "deadtime never\nserial /dev/ttyS0\n"
     )
@@ -149,16 +149,14 @@ def test_all_problems_of_all_three_files_are_told_and_nothing_is_started(here: I
         ("ucast lo no.such.host.invalid", "the host name no.such.host.invalid does not resolve to an IPv4 address"),
     ],
 )
-def test_what_the_machine_does_not_have_is_told_before_anything_is_started(
-    here: Installation, line: str, expected: str
-) -> None:
+def test_missing_prerequisites_are_reported_before_the_start(here: Installation, line: str, expected: str) -> None:
     here.put("ha.cf", HA_CF + line + "\n")
     done = here.run("start")
     assert done.returncode == 6
     assert expected in done.stderr
 
 
-def test_a_python_without_handles_of_processes_is_named(monkeypatch, capsys) -> None:
+def test_python_without_pidfd_support_is_reported(monkeypatch, capsys) -> None:
     monkeypatch.delattr(os, "pidfd_open")
     monkeypatch.setattr(command, "_query_status", lambda _directories: None)
     assert command.main(["start"]) == 1
@@ -224,11 +222,11 @@ def _kill_all(base: Path) -> None:
                 continue
 
 
-def test_each_basis_of_quorum_has_its_words() -> None:
+def test_each_quorum_basis_has_a_description() -> None:
     assert set(command.BASES) == set(get_args(QuorumBasis))
 
 
-def test_how_a_status_looks() -> None:
+def test_status_output_format() -> None:
     view = View(7, "one", (Member("one", 3), Member("two", 5)))
     status = Status(
         node="one",
@@ -257,7 +255,7 @@ def test_how_a_status_looks() -> None:
     ]
 
 
-def test_who_may_not_stop_the_node_is_told_at_once(here: Installation) -> None:
+def test_unauthorised_stop_fails_immediately(here: Installation) -> None:
     (here.base / "run").mkdir()
     with socket.socket(socket.AF_UNIX) as node:
         node.bind(str(here.base / "run/heartbeat.socket"))
@@ -272,7 +270,7 @@ def test_who_may_not_stop_the_node_is_told_at_once(here: Installation) -> None:
 
 
 @pytest.mark.parametrize("action", ["start", "restart", "check"])
-def test_who_may_not_read_the_keys_lacks_a_permission_and_not_a_configuration(
+def test_unreadable_keys_are_a_permission_error(
     here: Installation, action: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = str(here.base / "config/authkeys")
@@ -290,7 +288,7 @@ def test_who_may_not_read_the_keys_lacks_a_permission_and_not_a_configuration(
     assert "authkeys: error: cannot be read (Permission denied)" in capsys.readouterr().err
 
 
-def test_who_is_sent_away_before_he_has_asked_learns_why(here: Installation) -> None:
+def test_client_rejected_before_its_request_gets_the_reason(here: Installation) -> None:
     (here.base / "run").mkdir()
     with socket.socket(socket.AF_UNIX) as node:
         node.bind(str(here.base / "run/heartbeat.socket"))
@@ -303,7 +301,7 @@ def test_who_is_sent_away_before_he_has_asked_learns_why(here: Installation) -> 
     assert (asking.returncode, said) == (4, "heartbeat: permission denied: too many\n")
 
 
-def test_the_time_for_which_the_daemon_gets_no_processor_does_not_count(monkeypatch, tmp_path, capsys) -> None:
+def test_timeout_excludes_time_in_which_the_daemon_gets_no_cpu(monkeypatch, tmp_path, capsys) -> None:
     starved = [3_600_000, 3_600_000, 0]
     monkeypatch.setattr(command, "START_S_MAX", 0)
     monkeypatch.setattr(command, "starved_ms", lambda _pid: starved.pop(0))

@@ -1,4 +1,4 @@
-"""Who may do what at the messaging layer's socket."""
+"""Permissions on the heartbeat daemon's control socket."""
 
 import asyncio
 from typing import cast
@@ -60,7 +60,7 @@ def ask(message: msgspec.Struct, who: ClientCategory) -> tuple[Shell, Client]:
 
 
 @pytest.mark.parametrize("message", [StopNode("for fun"), Attach("crmd", 1), Attach("lrmd", 1)])
-def test_a_member_gives_no_orders_and_is_told_and_logged(message: msgspec.Struct) -> None:
+def test_commands_from_group_members_are_rejected_and_logged(message: msgspec.Struct) -> None:
     shell, client = ask(message, ClientCategory.MEMBER)
     assert shell.events == []
     (answer,) = client.heard
@@ -69,12 +69,12 @@ def test_a_member_gives_no_orders_and_is_told_and_logged(message: msgspec.Struct
 
 
 @pytest.mark.parametrize("who", [ClientCategory.ROOT, ClientCategory.DAEMONS])
-def test_root_and_the_user_of_the_daemons_may(who: ClientCategory) -> None:
+def test_root_and_the_daemon_user_may_send_commands(who: ClientCategory) -> None:
     assert ask(StopNode("maintenance"), who)[0].events == [StopNodeAsked("maintenance")]
     assert ask(Attach("lrmd", 1), who)[0].events == [ChildAttached("lrmd", 4711), ChildDetached("lrmd", 4711)]
 
 
-def test_a_member_may_look() -> None:
+def test_group_members_may_query() -> None:
     shell, client = ask(StatusQuery(), ClientCategory.MEMBER)
     assert [msgspec.msgpack.decode(each, type=Status) for each in client.heard] == [STATUS]
     assert shell.notes == []

@@ -1,4 +1,4 @@
-"""corosync.conf is read as Corosync does, and a change leaves every other line as it is."""
+"""corosync.conf is parsed as Corosync parses it, and edits preserve all other lines."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def test_only_the_line_of_a_value_changes(end):
     assert with_value(text, "quorum.device.model", "net") == text + made
 
 
-def test_of_several_nodes_one_has_to_be_named():
+def test_node_must_be_specified_if_there_are_several():
     with pytest.raises(BadConf, match="there are 2 sections"):
         with_value(CONF, "nodelist.node.name", "x")
     assert parse(with_value(CONF, "nodelist.node.ring0_addr", "c", 1)).all("nodelist.node.ring0_addr") == [
@@ -47,7 +47,7 @@ def test_of_several_nodes_one_has_to_be_named():
         with_value(CONF, "nodelist.node.name", "x", 2)
 
 
-def test_a_value_that_stands_twice_is_changed_where_it_counts():
+def test_effective_occurrence_of_a_duplicate_key_is_changed():
     assert (
         parse(with_value(f"{CONF}\ntotem {{\ntoken: 1\ntoken: 2\n}}\n", "totem.token", "9")).get("totem.token") == "9"
     )
@@ -57,7 +57,7 @@ def test_a_value_that_stands_twice_is_changed_where_it_counts():
     ("path", "value"), [("token", "1"), ("totem..a", "1"), ("totem.a b", "1"), ("totem.a", "1\n}"), ("totem.a", "{"),
                         ("totem.a", " "), ("totem.a", "x" * 500)],
 )  # fmt: skip
-def test_what_would_be_read_as_something_else_is_not_written(path, value):
+def test_value_that_would_parse_differently_is_rejected(path, value):
     with pytest.raises(BadConf):
         with_value(CONF, path, value)
 
@@ -67,20 +67,20 @@ def test_what_would_be_read_as_something_else_is_not_written(path, value):
     [("a {\n}\n}", 3), ("\na {\n", 2), ("a { b: 1 }", 1), ("a\n{\n}", 1), ("a {\n} # end", 2), ("a {\n" * 99, 17),
      ("# a\ra {\r}\r", 1), ("a {\n}\n".encode("utf-16-le").decode(), 1)],
 )  # fmt: skip
-def test_an_error_has_its_line(text, line):
+def test_error_includes_the_line_number(text, line):
     with pytest.raises(BadConf) as raised:
         parse(text)
     assert raised.value.line == line
 
 
-def test_files_that_say_the_same_have_one_mark():
+def test_equivalent_files_have_the_same_digest():
     other = "\ufeff" + CONF.replace("\t", "  ").replace("# by", "# from").replace("version: 2", "token: 1\nversion:2")
     assert (
         config_digest(parse(other)) == config_digest(parse(CONF)) != config_digest(parse(CONF.replace("3000", "3001")))
     )
 
 
-def test_what_the_running_corosync_has_otherwise_is_named():
+def test_differences_from_the_running_corosync_are_reported():
     keys = {"totem.version": 2, "totem.token": 3000, "totem.interface.0.bindnetaddr": "its own"}
     for number, address in enumerate(("fd00::1", "b")):
         keys |= {f"nodelist.node.{number}.ring0_addr": address, f"nodelist.node.{number}.nodeid": number + 1}

@@ -189,7 +189,7 @@ def last_view(node: Node) -> str:
     return next(line for line in reversed(node.told().splitlines()) if line.startswith("ViewInstalled"))
 
 
-def test_a_node_that_dies_is_missed_within_deadtime(cluster: tuple[Node, Node]) -> None:
+def test_dead_node_is_detected_within_deadtime(cluster: tuple[Node, Node]) -> None:
     first, second = cluster
     died = time.clock_gettime(time.CLOCK_BOOTTIME)
     second.end()
@@ -199,7 +199,7 @@ def test_a_node_that_dies_is_missed_within_deadtime(cluster: tuple[Node, Node]) 
     wait_for("crmd is told whom the view lost", lambda: "lost=('node2',)" in last_view(first))
 
 
-def test_a_node_that_stops_says_goodbye_and_nothing_of_it_is_left(cluster: tuple[Node, Node]) -> None:
+def test_stopping_node_announces_its_leave_and_cleans_up(cluster: tuple[Node, Node]) -> None:
     first, second = cluster
     assert second.daemon is not None
     second.daemon.send_signal(signal.SIGTERM)
@@ -209,7 +209,7 @@ def test_a_node_that_stops_says_goodbye_and_nothing_of_it_is_left(cluster: tuple
     wait_for("crmd is told who left", lambda: "left=('node2',), lost=()" in last_view(first))
 
 
-def test_a_node_that_was_paused_longer_than_deadtime_comes_back_with_a_new_life(cluster: tuple[Node, Node]) -> None:
+def test_node_paused_beyond_deadtime_rejoins_as_a_new_incarnation(cluster: tuple[Node, Node]) -> None:
     first, second = cluster
     before = second.status()
     assert before is not None
@@ -242,7 +242,7 @@ def test_a_child_that_is_killed_comes_back_and_the_node_stays_in_its_view(
     assert after.view == before.view
 
 
-def test_a_heartbeat_that_was_killed_starts_again_when_the_children_of_its_earlier_life_are_gone(
+def test_killed_heartbeat_restarts_after_its_old_children_exit(
     cluster: tuple[Node, Node],
 ) -> None:
     first, second = cluster
@@ -283,7 +283,7 @@ def test_a_node_whose_heartbeat_was_killed_is_waited_for_until_its_executor_has_
     assert "network.refused" not in first.log()
 
 
-def test_links_and_keys_change_node_by_node_without_a_lost_view_or_message(nodes: tuple[Node, Node]) -> None:
+def test_rolling_change_of_links_and_keys_loses_no_view_or_message(nodes: tuple[Node, Node]) -> None:
     for node in nodes:
         node.start(**{TICK_VARIABLE: "2"})
     before = [wait_for("a view", lambda n=node: n.in_view_with("node1", "node2")) for node in nodes]  # type: ignore[misc]
@@ -317,7 +317,7 @@ def test_links_and_keys_change_node_by_node_without_a_lost_view_or_message(nodes
     assert "network.refused" not in nodes[0].log() + nodes[1].log()
 
 
-def test_a_file_with_an_error_changes_nothing_and_what_waits_for_a_start_is_named(cluster: tuple[Node, Node]) -> None:
+def test_reload_rejects_invalid_files_and_names_settings_that_need_a_restart(cluster: tuple[Node, Node]) -> None:
     first, _ = cluster
     path = first.directories.config / "ha.cf"
     refused = first.edit("ha.cf", "ucast lo", "ucast none")
@@ -332,7 +332,7 @@ def test_a_file_with_an_error_changes_nothing_and_what_waits_for_a_start_is_name
     wait_for("the log tells", lambda: "config.refused" in first.log())
 
 
-def test_packets_of_strangers_change_nothing_and_are_told_once(cluster: tuple[Node, Node]) -> None:
+def test_unauthenticated_packets_are_ignored_and_logged_once(cluster: tuple[Node, Node]) -> None:
     first, _ = cluster
     before = first.status()
     port = int(re.findall(r"udpport (\d+)", (first.directories.config / "ha.cf").read_text())[0])
@@ -363,7 +363,7 @@ def test_a_second_daemon_of_the_same_node_is_refused(cluster: tuple[Node, Node])
     wait_for("a view of both", lambda: first.in_view_with("node1", "node2"))
 
 
-def test_a_mistake_in_the_program_ends_the_process(nodes: tuple[Node, Node]) -> None:
+def test_internal_error_terminates_the_process(nodes: tuple[Node, Node]) -> None:
     first, _ = nodes
     program = (
         "import sys; from heartbeat.__main__ import main\n"
@@ -379,7 +379,7 @@ def test_a_mistake_in_the_program_ends_the_process(nodes: tuple[Node, Node]) -> 
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="a real-time class and locked memory need root")
-def test_what_the_daemon_is_granted_is_not_inherited_by_its_children(nodes: tuple[Node, Node]) -> None:
+def test_children_do_not_inherit_the_daemons_priority(nodes: tuple[Node, Node]) -> None:
     first, _ = nodes
     ha_cf = first.directories.config / "ha.cf"
     ha_cf.write_text(ha_cf.read_text().replace("realtime off", "realtime on"))
@@ -394,7 +394,7 @@ def test_what_the_daemon_is_granted_is_not_inherited_by_its_children(nodes: tupl
         assert "VmLck:\t       0 kB" not in Path(f"/proc/{first.daemon.pid}/status").read_text()
 
 
-def test_services_do_not_inherit_that_heartbeat_is_spared_when_memory_runs_out(nodes: tuple[Node, Node]) -> None:
+def test_services_do_not_inherit_oom_protection(nodes: tuple[Node, Node]) -> None:
     first, _ = nodes
     mine = Path("/proc/self/oom_score_adj")
     before = mine.read_text()

@@ -1,4 +1,4 @@
-"""The failure detector: exact times, and what late, repeated and old heartbeats do."""
+"""The failure detector's timing, and its handling of late, duplicate and stale heartbeats."""
 
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat, NodeStatus
@@ -58,7 +58,7 @@ def test_a_peer_is_lost_exactly_deadtime_after_its_last_heartbeat() -> None:
     assert note.fields["last_heard_at"] == 300
 
 
-def test_a_heartbeat_does_not_move_the_timer_so_that_it_costs_little() -> None:
+def test_heartbeat_does_not_reschedule_the_timer() -> None:
     peers = detector()
     peers.receive(beat(1), at(0))
     assert peers.receive(beat(2), at(200)) == (False, [])
@@ -73,7 +73,7 @@ def test_repeated_and_reordered_heartbeats_do_not_keep_a_peer_alive() -> None:
     assert died
 
 
-def test_an_old_life_changes_nothing_once_a_later_one_was_heard_even_if_that_is_dead() -> None:
+def test_old_incarnation_is_ignored_even_after_the_newer_one_dies() -> None:
     peers = detector()
     peers.receive(beat(1, generation=7), at(0))
     peers.expire("b", at(1000))
@@ -81,7 +81,7 @@ def test_an_old_life_changes_nothing_once_a_later_one_was_heard_even_if_that_is_
     assert peers.hears == ()
 
 
-def test_a_new_life_makes_the_old_one_lost_before_its_silence_was_noticed() -> None:
+def test_new_incarnation_marks_the_old_one_lost_before_deadtime() -> None:
     peers = detector()
     peers.receive(beat(9, generation=1), at(0))
     changed, effects = peers.receive(beat(1, generation=2), at(400))
@@ -92,7 +92,7 @@ def test_a_new_life_makes_the_old_one_lost_before_its_silence_was_noticed() -> N
     assert "peer.restarted" in notes(effects)
 
 
-def test_a_goodbye_is_remembered_over_the_next_life() -> None:
+def test_clean_leave_is_remembered_across_the_next_incarnation() -> None:
     peers = detector()
     peers.receive(beat(1), at(0))
     peers.receive(beat(2, status="leaving"), at(100))
@@ -111,14 +111,14 @@ def test_a_late_heartbeat_is_warned_about_with_the_length_of_the_silence() -> No
     assert (note.level, note.fields["silent_ms"]) == ("warning", 734)
 
 
-def test_only_what_a_heartbeat_says_counts_as_a_change_not_its_number() -> None:
+def test_new_sequence_number_alone_is_not_a_change() -> None:
     peers = detector()
     peers.receive(beat(1), at(0))
     assert peers.receive(beat(2), at(200))[0] is False
     assert peers.receive(beat(3, hears=(Member("a", 1),)), at(400))[0] is True
 
 
-def test_a_suspected_peer_is_deaf_for_deadtime_and_then_heard_again() -> None:
+def test_suspected_peer_is_excluded_for_deadtime() -> None:
     peers = detector()
     peers.receive(beat(1), at(0))
     effects = peers.suspect(Member("b", 1), "its stream broke", at(100))
@@ -130,7 +130,7 @@ def test_a_suspected_peer_is_deaf_for_deadtime_and_then_heard_again() -> None:
     assert list(peers.heard) == ["b"]
 
 
-def test_suspecting_another_life_than_the_present_one_changes_nothing() -> None:
+def test_suspecting_another_incarnation_has_no_effect() -> None:
     peers = detector()
     peers.receive(beat(1, generation=2), at(0))
     assert peers.suspect(Member("b", 1), "its stream broke", at(100)) == []

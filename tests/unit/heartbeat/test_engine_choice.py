@@ -1,4 +1,4 @@
-"""`engine` in ha.cf, and the one that the state directory keeps."""
+"""The `engine` directive in ha.cf, and the cluster stack recorded in the state directory."""
 
 from pathlib import Path
 
@@ -29,7 +29,7 @@ def test_corosync_needs_no_other_line():
     assert parsed(OWN).config.engine == "heartbeat"
 
 
-def test_what_is_the_rings_is_named_and_dropped():
+def test_settings_that_belong_to_corosync_are_ignored_with_a_warning():
     result = parsed(OWN + "initdead 5\nengine corosync\n")
     assert [(each.line, each.text.split()[0]) for each in result.problems] == [
         (1, "node"), (2, "ucast"), (3, "keepalive"), (4, "deadtime"),
@@ -39,13 +39,13 @@ def test_what_is_the_rings_is_named_and_dropped():
 
 
 @pytest.mark.parametrize("line", ["arbiter c", "ping 127.0.0.1", "ping_group g 127.0.0.1", "wait_for_all on"])
-def test_a_protection_that_would_be_none_is_refused(line):
+def test_ineffective_safety_directive_is_rejected(line):
     result = parsed(f"{line}\nengine corosync\n")
     assert result.config is None
     assert [(each.line, "corosync.conf" in each.expected) for each in result.problems] == [(1, True)]
 
 
-def test_an_unknown_engine_is_the_only_complaint():
+def test_unknown_engine_is_the_only_reported_error():
     assert [each.expected for each in parsed("engine cman\n").problems] == ["heartbeat or corosync"]
 
 
@@ -79,7 +79,7 @@ def taken(node, running, file, change=None):
     return prepare_reload(TakeFiles(1, change, trial=True), in_force, WrappingKeyPair(), None)
 
 
-def test_a_running_node_takes_nothing_of_a_file_for_another_engine(node):
+def test_reload_with_another_engine_is_rejected(node):
     """It would lose its links and nodes."""
     answer = taken(node, OWN, OWN + "engine corosync\n")
     assert not answer.ok
@@ -87,7 +87,7 @@ def test_a_running_node_takes_nothing_of_a_file_for_another_engine(node):
 
 
 @pytest.mark.parametrize("change", [MoveAddress("192.0.2.1", "192.0.2.2"), SetTimes(100, 1000), MeasureTimes(on=True)])
-def test_what_is_corosyncs_is_not_changed_in_ha_cf(node, change):
+def test_corosync_settings_cannot_be_changed_in_ha_cf(node, change):
     answer = taken(node, "engine corosync\n", "engine corosync\n", change)
     assert not answer.ok
     assert "are set in corosync.conf" in answer.problems[0]

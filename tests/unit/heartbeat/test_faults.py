@@ -1,4 +1,4 @@
-"""Random histories of faults, and proof that a broken core is caught by them."""
+"""Random fault schedules, and a check that they detect a deliberately broken core."""
 
 from collections.abc import Callable
 
@@ -18,13 +18,13 @@ SEEDS_THAT_FAILED = (392, 575, 1149, 4990)
 
 
 @pytest.mark.slow
-def test_random_histories_keep_the_promises_and_end_in_one_view() -> None:
+def test_random_faults_preserve_the_invariants_and_converge_to_one_view() -> None:
     for seed in range(SEEDS):
         live_through(seed)
 
 
 @pytest.mark.parametrize("seed", SEEDS_THAT_FAILED)
-def test_a_history_that_failed_once_stays_good(seed: int) -> None:
+def test_regression_seeds_pass(seed: int) -> None:
     live_through(seed)
 
 

@@ -1,4 +1,4 @@
-"""Changes of ha.cf and authkeys that keep what people wrote, and what a running node takes of them."""
+"""Edits to ha.cf and authkeys that preserve existing content, and the settings that a running node reloads."""
 
 from pathlib import Path
 
@@ -40,7 +40,7 @@ def test_a_node_is_added_beside_the_others() -> None:
         with_node(HA_CF, "n3", [("eth7", "192.0.2.3")])
 
 
-def test_a_new_address_finds_its_link_on_machines_with_other_names_of_devices() -> None:
+def test_new_address_is_matched_to_its_link_despite_different_interface_names() -> None:
     here = with_node(HA_CF, "n3", [("ens3", "10.0.0.3"), ("eth0", "10.1.0.3")])
     assert here == with_node(HA_CF, "n3", [("eth0", "10.0.0.3"), ("eth1", "10.1.0.3")])
     by_name = "node n1\nucast eth0 n1\nucast eth1 n1-direct\n"
@@ -61,7 +61,7 @@ def keys(data: bytes) -> AuthKeys:
     return found
 
 
-def test_keys_come_and_go_among_remarks() -> None:
+def test_adding_and_removing_keys_preserves_comments() -> None:
     data = b"# ours\nauth 1 # the first\n1 sha1 secret\n# end"
     secret = new_secret()
     added = with_key(data, keys(data), 2, secret)
@@ -80,7 +80,7 @@ def test_keys_come_and_go_among_remarks() -> None:
     assert compare_keys(keys(data), keys(left)) == ("key 1: removed", "key 2: added", "auth: 2, before 1")
 
 
-def test_a_key_is_locked_for_one_node() -> None:
+def test_key_is_encrypted_for_one_node() -> None:
     one, other, secret = WrappingKeyPair(), WrappingKeyPair(), new_secret()
     shown = one.show(keys(b"auth 1\n1 sha1 secret"))
     box = wrap_key(secret, shown.lock)
@@ -101,7 +101,7 @@ def test_a_key_is_locked_for_one_node() -> None:
         (AddNode("n3", (("lo", "127.0.0.3"),)), ("node added: n3", "link added: ucast lo 127.0.0.3")),
     ],
 )
-def test_a_trial_says_what_would_come_of_a_change(tmp_path: Path, change: FileChange, changes: tuple[str, ...]) -> None:
+def test_dry_run_reports_the_effect_of_a_change(tmp_path: Path, change: FileChange, changes: tuple[str, ...]) -> None:
     directories = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     text = "auto_failback on\nnode n1 n2\nucast lo 127.0.0.1\nucast lo 127.0.0.2\n"
     (tmp_path / "ha.cf").write_text(text)
@@ -122,7 +122,7 @@ def config(text: str) -> HaConfig:
     return found
 
 
-def test_nodes_links_and_pings_are_taken_and_the_rest_is_named() -> None:
+def test_reload_applies_nodes_links_and_pings_and_lists_other_changes() -> None:
     running = config("node n1 n2\nbcast eth0\nauto_failback on\nping 10.0.0.254")
     file = config("node n1 n3\nmcast eth1 225.0.0.1 694 1 0\nauto_failback off\ndeadtime 9\nstop-grace 2\nrtprio 3")
     compared = compare_config(running, file)

@@ -1,4 +1,4 @@
-"""ha.cf: what is understood, what is warned about, and what is refused with file, line and expectation."""
+"""Parsing of ha.cf. Errors name the file, the line and the expected input."""
 
 # ruff: noqa: E501 (the rows of the tables are read as lines)
 
@@ -56,7 +56,7 @@ node\t\tnode2.nyist.com
 """
 
 
-def test_the_tutorials_file_is_understood_as_printed() -> None:
+def test_tutorial_file_is_parsed_unmodified() -> None:
     found = config(TUTORIAL, "node1.nyist.com")
     assert found.nodes == ("node1.nyist.com", "node2.nyist.com")
     assert found.links == (Mcast("eth0", "225.0.100.1", 694, 1, loop=False),)
@@ -65,7 +65,7 @@ def test_the_tutorials_file_is_understood_as_printed() -> None:
     assert found.auto_failback == "on"
 
 
-def test_each_remark_behind_a_row_of_dashes_is_told_with_its_line() -> None:
+def test_each_comment_after_dashes_causes_a_warning() -> None:
     found = messages(TUTORIAL, "node1.nyist.com")
     assert found[0].startswith("/etc/ha.d/ha.cf:2: warning: unknown directive, the line is ignored: 'File'")
     assert found[2] == (
@@ -87,7 +87,7 @@ def test_each_remark_behind_a_row_of_dashes_is_told_with_its_line() -> None:
         ("0.25m", 15000),
     ],
 )
-def test_durations_are_seconds_unless_a_unit_stands_behind_them(word: str, milliseconds: int) -> None:
+def test_durations_default_to_seconds(word: str, milliseconds: int) -> None:
     assert config(f"{MINIMUM}keepalive {word}\ndeadtime 60\nwarntime 30\n").keepalive == milliseconds
 
 
@@ -96,7 +96,7 @@ def test_the_order_of_directives_does_not_matter_except_for_udpport() -> None:
     assert config("\n".join(lines), "a") == config("\n".join(reversed(lines)), "a")
 
 
-def test_udpport_counts_for_the_links_that_follow_it() -> None:
+def test_udpport_applies_to_subsequent_links() -> None:
     found = parse("auto_failback on\nnode node1\nbcast eth0\nudpport 5000\nucast eth1 10.0.0.2\n")
     assert found.config is not None
     assert found.config.links == (Bcast("eth0", 694), Ucast("eth1", "10.0.0.2", 5000))
@@ -105,7 +105,7 @@ def test_udpport_counts_for_the_links_that_follow_it() -> None:
     ]
 
 
-def test_unset_times_follow_from_deadtime() -> None:
+def test_default_timeouts_derive_from_deadtime() -> None:
     found = config(f"{MINIMUM}deadtime 10\n")
     assert (found.keepalive, found.warntime, found.initdead) == (1000, 5000, 20_000)
 
@@ -118,14 +118,14 @@ def test_comments_tabs_carriage_returns_and_several_values_in_a_line() -> None:
     assert found.nodes == ("node1", "node2", "node3")
 
 
-def test_commas_between_values_are_those_of_the_classic_program() -> None:
+def test_commas_separate_values_as_in_classic_heartbeat() -> None:
     found = config("auto_failback on\nbcast eth0, eth1\nping 10.0.0.1,10.0.0.2\nnode node1, node2,\n")
     assert found.nodes == ("node1", "node2")
     assert found.links == (Bcast("eth0"), Bcast("eth1"))
     assert found.ping == ("10.0.0.1", "10.0.0.2")
 
 
-def test_nodes_may_be_written_in_capitals_where_the_machines_have_small_letters() -> None:
+def test_upper_case_node_names_match_lower_case_host_names() -> None:
     text = MINIMUM.replace("node node1 node2", "node NODE1 Node2\nstonith_host NODE1 fence_x ip=10.0.0.9")
     found = config(text)
     assert found.nodes == ("node1", "node2")
@@ -134,7 +134,7 @@ def test_nodes_may_be_written_in_capitals_where_the_machines_have_small_letters(
 
 
 @pytest.mark.parametrize(("given", "shown"), [("31", "31000ms"), ("30", "30000ms"), ("500ms", "500ms")])
-def test_a_warntime_out_of_range_is_told_and_keeps_no_node_off(given: str, shown: str) -> None:
+def test_out_of_range_warntime_is_only_a_warning(given: str, shown: str) -> None:
     assert config(f"{MINIMUM}warntime {given}\n").warntime == 15_000
     assert messages(f"{MINIMUM}warntime {given}\n") == [
         f"/etc/ha.d/ha.cf:4: warning: warntime: out of range, 15000ms is used: '{shown}'; "
@@ -142,13 +142,13 @@ def test_a_warntime_out_of_range_is_told_and_keeps_no_node_off(given: str, shown
     ]
 
 
-def test_a_udpport_behind_a_link_is_told_only_where_it_makes_a_difference() -> None:
+def test_udpport_after_a_link_warns_only_if_it_matters() -> None:
     assert messages(f"{MINIMUM}udpport 694\n") == []
     assert "udpport does not apply to the earlier link on line 2" in messages(f"{MINIMUM}udpport 695\n")[0]
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-8-sig"])
-def test_the_file_may_be_saved_as_any_unicode(encoding: str) -> None:
+def test_unicode_encodings_are_accepted(encoding: str) -> None:
     assert parse_ha_cf(f"# über\n{MINIMUM}".encode(encoding), PATH, "node1").config == config(MINIMUM)
 
 
@@ -166,12 +166,12 @@ def test_a_watchdog_is_armed_only_where_one_is_named() -> None:
     assert config(f"{MINIMUM}watchdog /dev/watchdog\n").watchdog == "/dev/watchdog"
 
 
-def test_our_own_directives() -> None:
+def test_pacekeeper_specific_directives() -> None:
     found = config(f"{MINIMUM}crmd-restart-bound 3\nstop-grace 500ms\nstreamport 5404\n")
     assert (found.crmd_restart_bound, found.stop_grace, found.streamport) == (3000, 500, 5404)
 
 
-def test_what_decides_between_two_nodes() -> None:
+def test_two_node_tiebreaker_directives() -> None:
     found = config(
         f"{MINIMUM}ping 10.0.0.9\nping_group routers 10.0.0.7 10.0.0.8\nudpport 700\narbiter third 10.0.0.5\n"
     )
@@ -185,7 +185,7 @@ def test_what_decides_between_two_nodes() -> None:
     assert config(f"{MINIMUM}wait_for_all two\nnode second third\n").ties() == Tiebreakers()
 
 
-def test_an_address_of_a_group_that_cannot_be_used_keeps_no_node_off() -> None:
+def test_unusable_group_address_does_not_prevent_the_start() -> None:
     """The line had no effect before, whatever was in it."""
     found = parse(f"{MINIMUM}ping_group routers 10.0.0.7 fe80::1\nping_group alone\n")
     assert found.config is not None
@@ -202,14 +202,14 @@ def test_an_address_of_a_group_that_cannot_be_used_keeps_no_node_off() -> None:
         "deadping 30", "traditional_compression on",
     ],
 )  # fmt: skip
-def test_directives_of_the_classic_program_that_do_nothing_here_are_warned_about(directive: str) -> None:
+def test_ignored_classic_directives_cause_warnings(directive: str) -> None:
     found = parse(MINIMUM + directive)
     assert found.config is not None
     assert [problem.severity for problem in found.problems] == ["warning"]
     assert f"ha.cf:4: warning: {directive.split()[0]} is not supported and ignored: " in render(found.problems[0])
 
 
-def test_a_misspelled_directive_is_told_with_the_one_that_was_meant() -> None:
+def test_misspelled_directive_gets_a_suggestion() -> None:
     assert messages(f"{MINIMUM}keepalivee 2\n") == [
         "/etc/ha.d/ha.cf:4: warning: unknown directive, the line is ignored: 'keepalivee'; "
         "expected a directive of ha.cf; did you mean keepalive?"
@@ -217,7 +217,7 @@ def test_a_misspelled_directive_is_told_with_the_one_that_was_meant() -> None:
 
 
 @pytest.mark.parametrize("line", ["crm yes", "pacemaker respawn"])
-def test_asking_for_the_controller_is_fulfilled_anyway(line: str) -> None:
+def test_directive_that_enables_the_crm_is_accepted(line: str) -> None:
     assert messages(MINIMUM + line) == [
         f"/etc/ha.d/ha.cf:4: info: {line.split()[0]} has no effect: the controller is always started"
     ]
@@ -305,17 +305,17 @@ def test_a_malformed_line_is_refused_with_file_line_and_expectation(line: str, e
         ("#" * 300_000, "a", "/etc/ha.d/ha.cf: error: the file is too long; expected at most 262144 bytes"),
     ],
 )  # fmt: skip
-def test_a_file_that_lacks_something_is_refused(text: str, node: str, expected: str) -> None:
+def test_incomplete_file_is_rejected(text: str, node: str, expected: str) -> None:
     assert parse(text, node).config is None
     assert any(expected in message for message in messages(text, node)), messages(text, node)
 
 
-def test_all_problems_of_a_file_are_told_together_in_the_order_of_lines() -> None:
+def test_all_problems_are_reported_in_line_order() -> None:
     found = messages("udpport x\nnode a/b\nserial /dev/ttyS0\nauto_failback perhaps\n")
     assert [message.split(":")[1] for message in found] == ["1", "2", "3", "4", " error"]
 
 
-def test_a_value_given_twice_is_warned_about_and_the_last_one_counts() -> None:
+def test_duplicate_directive_warns_and_the_last_value_wins() -> None:
     text = f"{MINIMUM}deadtime 20\ndeadtime 10\n"
     assert messages(text) == ["/etc/ha.d/ha.cf:5: warning: deadtime is already set on line 4; the last value is used"]
     assert config(text).deadtime == 10_000
@@ -352,7 +352,7 @@ def test_a_comment_may_be_in_any_encoding_and_a_value_may_not() -> None:
     ]
 
 
-def test_a_node_is_taken_out_of_the_file_and_all_else_stays_as_it_was() -> None:
+def test_removing_a_node_preserves_the_rest_of_the_file() -> None:
     before = (
         "# node2 was bought in spring\nnode node1\tnode2 node3 # node2 too\nNode node2-----the old one\n"
         "stonith_host node2 fence_x port=1\nstonith_host * fence_x port=2\nucast eth0 node2\n"

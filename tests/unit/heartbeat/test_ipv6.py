@@ -1,4 +1,4 @@
-"""IPv6 in ha.cf: what is read of it, which links come of it, and how the file is changed."""
+"""Parsing and editing IPv6 links in ha.cf."""
 
 import socket
 from pathlib import Path
@@ -51,7 +51,7 @@ def checked(directory: Path, lines: str, **more: tuple[str, ...]) -> CheckedFile
         ("mcast6 eth0 ff15::1 695 8 1", Mcast("eth0", "ff15::1", 695, 8, loop=True)),
     ],
 )
-def test_a_link_of_ipv6_is_read(line: str, link: Ucast | Mcast) -> None:
+def test_ipv6_link_is_parsed(line: str, link: Ucast | Mcast) -> None:
     assert config(line).links == (link,)
 
 
@@ -71,7 +71,7 @@ def test_a_link_of_ipv6_is_read(line: str, link: Ucast | Mcast) -> None:
         ("arbiter third fe80::7", "a link-local address with its interface"),
     ],
 )
-def test_what_cannot_be_meant_is_refused_at_its_line(line: str, expected: str) -> None:
+def test_invalid_address_is_rejected_with_its_line_number(line: str, expected: str) -> None:
     found = parse(f"bcast eth0\n{line}")
     (said,) = map(render, found.problems)
     assert found.config is None
@@ -82,7 +82,7 @@ def test_what_cannot_be_meant_is_refused_at_its_line(line: str, expected: str) -
 @pytest.mark.parametrize(
     "line", ["ucast6 eth0", "ucast6 eth0 10.0.0.2", "mcast6 eth0 225.0.0.1 694 1 0", "mcast6", "ucast6 absent0 fd00::2"]
 )
-def test_lines_that_had_no_effect_keep_no_node_off_that_has_another_link(tmp_path: Path, line: str) -> None:
+def test_previously_ignored_lines_do_not_prevent_a_start_with_another_link(tmp_path: Path, line: str) -> None:
     found = checked(tmp_path, f"ucast lo 127.0.0.1\n{line}\n")
     assert found.config is not None
     assert found.config.links == (Ucast("lo", "127.0.0.1"),)
@@ -90,7 +90,7 @@ def test_lines_that_had_no_effect_keep_no_node_off_that_has_another_link(tmp_pat
     assert checked(tmp_path, f"{line}\n").config is None
 
 
-def test_machines_may_have_their_own_names_for_the_zone_of_a_ping_address() -> None:
+def test_ping_address_zone_may_differ_between_nodes() -> None:
     one, other = (config(f"bcast eth0\nping fe80::1%{device}\n") for device in ("eth0", "ens3"))
     assert one.ping == ("fe80::1%eth0",)
     assert cluster_wide_values(one) == cluster_wide_values(other)
@@ -128,16 +128,18 @@ def hosts(monkeypatch: pytest.MonkeyPatch) -> list[socket.AddressFamily]:
         ("ucast eth0 me\nucast eth0 old", [("10.0.0.2",)]),
     ],
 )
-def test_each_family_of_a_device_is_a_link(hosts: object, lines: str, addresses: list[tuple[str, ...]]) -> None:
+def test_each_address_family_of_an_interface_is_a_link(
+    hosts: object, lines: str, addresses: list[tuple[str, ...]]
+) -> None:
     assert [plan.addresses for plan in plan_links(config(lines).links)] == addresses
 
 
-def test_without_ipv4_no_name_server_is_asked_for_it(hosts: list[socket.AddressFamily]) -> None:
+def test_no_ipv4_dns_lookup_without_ipv4(hosts: list[socket.AddressFamily]) -> None:
     plan_links(config("ucast eth6 new").links)
     assert hosts == [socket.AF_UNSPEC]
 
 
-def test_a_name_without_an_address_of_the_family_is_told(hosts: object) -> None:
+def test_name_without_an_address_in_the_family_is_reported(hosts: object) -> None:
     with pytest.raises(LinkError, match="the host name old does not resolve to an IPv6 address"):
         plan_links(config("ucast6 eth0 old").links)
 
@@ -164,7 +166,7 @@ OWN = (
     ],
     ids=["named", "near and lasting", "waited for", "of another interface", "link-local", "routed"],
 )
-def test_which_address_a_node_has_on_a_link(named: tuple[str, ...], is_routed: bool, ends: list[str]) -> None:
+def test_local_address_selection_for_a_link(named: tuple[str, ...], is_routed: bool, ends: list[str]) -> None:
     assert best_local_ipv6_addresses(OWN, "eth0", named, is_routed=is_routed) == ends
 
 
@@ -181,7 +183,7 @@ def test_a_node_is_added_and_removed_on_the_links_of_each_family() -> None:
         with_node("node n1\nucast eth0 10.0.0.1\n", "n2", [("eth0", "fd00::2")])
 
 
-def test_link_local_addresses_that_happen_to_be_near_say_nothing_of_their_interface() -> None:
+def test_similar_link_local_addresses_do_not_identify_an_interface() -> None:
     text = "node n1\nucast eth0 fe80::1\nucast eth1 fe80::f001\n"
     assert with_node(text, "n2", [("eth1", "fe80::2")]).endswith("ucast eth1 fe80::f001\nucast eth1 fe80::2\n")
 
@@ -192,19 +194,19 @@ def test_the_last_line_of_each_family_stays() -> None:
     assert alone == "node n1\nucast eth0 10.0.0.1\nucast eth0 fd00::1\n"
 
 
-def test_an_address_moves_however_it_is_written_but_not_to_the_other_family() -> None:
+def test_address_change_accepts_any_notation_but_not_another_family() -> None:
     assert with_moved_address("ucast6 eth0 FD00:0::2 # n2\n", "fd00::2", "fd00::7") == "ucast6 eth0 fd00::7 # n2\n"
     with pytest.raises(CannotChange, match="have different address families"):
         with_moved_address("ucast eth0 10.0.0.2\n", "10.0.0.2", "fd00::2")
 
 
-def test_a_refused_sender_is_known_by_its_address() -> None:
+def test_rejected_sender_is_identified_by_address() -> None:
     refusals = Refusals()
     refusals.count("[fd00::2]:694", "wrong digest", Milliseconds(0))
     assert [sender.address for sender in refusals.recent(Milliseconds(1))] == ["fd00::2"]
 
 
-def test_the_last_ipv4_link_stays_while_a_node_knows_no_other(tmp_path: Path) -> None:
+def test_last_ipv4_link_is_kept_while_a_node_lacks_ipv6_support(tmp_path: Path) -> None:
     refused = checked(tmp_path, "ucast lo ::1\n", only_ipv4=("n2",))
     assert refused.config is None
     assert "error: no IPv4 link is left, which would disconnect n2" in refused.lines[0]

@@ -1,4 +1,4 @@
-"""What is said for a messaging process that died, who says it when, and what the others make of it."""
+"""Sending and receiving the crash announcements for a dead heartbeat daemon."""
 
 import os
 import socket
@@ -44,7 +44,7 @@ def word(remains: Remains, sender: Member = B) -> LastWord:
 # those who listen
 
 
-def test_a_node_that_is_being_emptied_is_told_before_the_view_without_it_and_until_it_is_empty() -> None:
+def test_draining_is_reported_before_the_view_change_and_until_it_completes() -> None:
     bench = Bench()
     bench.in_view()
     assert told(bench.receive(word("emptying"))) == [NodesEmptying(("b",))]
@@ -56,7 +56,7 @@ def test_a_node_that_is_being_emptied_is_told_before_the_view_without_it_and_unt
     assert told(bench.receive(word("empty"), after_ms=700)) == [NodesEmptying(())]
 
 
-def test_a_controller_that_attaches_meanwhile_learns_it_with_its_welcome() -> None:
+def test_welcome_message_includes_draining_nodes() -> None:
     bench = Bench()
     bench.in_view()
     bench.receive(word("emptying"))
@@ -66,7 +66,7 @@ def test_a_controller_that_attaches_meanwhile_learns_it_with_its_welcome() -> No
 
 
 @pytest.mark.parametrize("fencing", [True, False])
-def test_an_empty_node_is_lost_at_once_where_nothing_fences(fencing: bool) -> None:
+def test_drained_node_is_lost_immediately_without_fencing(fencing: bool) -> None:
     bench = Bench()
     bench.in_view()
     bench.give(ControllerSaid(StillHere(fencing)))
@@ -74,7 +74,7 @@ def test_an_empty_node_is_lost_at_once_where_nothing_fences(fencing: bool) -> No
     assert views == ([] if fencing else [("b",)])
 
 
-def test_words_for_a_life_that_a_later_one_followed_change_nothing() -> None:
+def test_announcement_for_a_superseded_incarnation_is_ignored() -> None:
     bench = Bench()
     bench.in_view()
     bench.beat(AGAIN)
@@ -91,7 +91,7 @@ def test_a_node_that_falls_silent_is_waited_for_no_longer() -> None:
 
 
 @pytest.mark.parametrize("last", ["empty", "failed"])
-def test_what_was_said_before_the_very_last_word_and_comes_after_it_counts_no_more(last: Remains) -> None:
+def test_announcement_reordered_after_the_final_one_is_ignored(last: Remains) -> None:
     emptying = DrainingPeers()
     emptying.on_announcement(word("emptying"), NOW)
     assert CancelTimer("emptying.b") in emptying.on_announcement(word(last), NOW)
@@ -99,7 +99,7 @@ def test_what_was_said_before_the_very_last_word_and_comes_after_it_counts_no_mo
     assert emptying.nodes == ()
 
 
-def test_a_node_that_is_back_in_a_view_speaks_for_itself() -> None:
+def test_rejoined_node_is_no_longer_draining() -> None:
     emptying = DrainingPeers()
     emptying.on_announcement(word("emptying"), NOW)
     emptying.installed(View(2, "a", (A, B)))
@@ -129,7 +129,7 @@ def test_a_failed_stop_is_remembered_until_the_node_is_down_or_back() -> None:
 # the life that follows
 
 
-def test_a_new_life_is_silent_while_the_one_before_is_spoken_for() -> None:
+def test_new_incarnation_is_silent_while_announcements_continue() -> None:
     bench = Bench()
     effects = bench.sync(bench.give(Booted(predecessor_alive=True)))
     assert heartbeats(effects) == []
@@ -139,7 +139,7 @@ def test_a_new_life_is_silent_while_the_one_before_is_spoken_for() -> None:
     assert len(heartbeats(effects)) == 1
 
 
-def test_a_new_life_whose_generation_is_not_on_disk_waits_for_that_too() -> None:
+def test_new_incarnation_also_waits_for_its_generation_to_be_persisted() -> None:
     bench = Bench()
     (persist,) = of(Persist, bench.give(Booted(predecessor_alive=True)))
     assert heartbeats(bench.give(ProcessStarted("lrmd", 10))) == []
@@ -150,7 +150,7 @@ def test_a_new_life_whose_generation_is_not_on_disk_waits_for_that_too() -> None
 # sealed words
 
 
-def test_last_words_open_after_everything_that_the_life_said_and_each_once() -> None:
+def test_announcements_are_accepted_once_after_all_regular_packets() -> None:
     sealer, opener = DatagramSealer(keys("aes256-gcm"), ALICE, SALT), DatagramOpener(keys("aes256-gcm"))
     words = sealer.seal_last([b"one", b"two"])
     opener.open(sealer.seal(b"alive"), "eth0")
@@ -159,13 +159,13 @@ def test_last_words_open_after_everything_that_the_life_said_and_each_once() -> 
         opener.open(words[0], "eth0")
 
 
-def test_last_words_that_are_sealed_again_have_sequences_of_their_own() -> None:
+def test_regenerated_announcements_use_new_sequence_numbers() -> None:
     sealer, opener = DatagramSealer(keys(), ALICE, SALT), DatagramOpener(keys())
     words = [*sealer.seal_last([b"one"]), *sealer.seal_last([b"another"])]
     assert [opener.open(data, "eth0").payload for data in words] == [b"one", b"another"]
 
 
-def test_a_node_without_last_words_is_told_none() -> None:
+def test_no_announcement_is_returned_if_none_was_prepared() -> None:
     """A heartbeat of a release that did not know them ends before the field that says so."""
     bench = Bench()
     bench.live()
@@ -181,7 +181,7 @@ def test_a_node_without_last_words_is_told_none() -> None:
     assert bench.node.last_words_understood
 
 
-def test_a_word_holds_until_the_next_but_one() -> None:
+def test_announcement_stays_valid_for_two_intervals() -> None:
     pauses = list(pauses_ms())
     assert len(pauses) == DRAIN_ANNOUNCEMENTS
     assert all(one + other + 500 < HOLDS_MS for one, other in pairwise(pauses))
@@ -198,7 +198,7 @@ def leave(connection: socket.socket, will: crash_announcement_plan.CrashAnnounce
 
 
 @pytest.mark.parametrize("dismissed", [True, False])
-def test_the_newest_plan_counts_unless_the_process_left_in_good_order(dismissed: bool) -> None:
+def test_newest_plan_is_used_unless_the_daemon_exited_cleanly(dismissed: bool) -> None:
     mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with its:
         with mine:
@@ -210,14 +210,14 @@ def test_the_newest_plan_counts_unless_the_process_left_in_good_order(dismissed:
     assert (None if left is None else left.node) == (None if dismissed else "second")
 
 
-def test_a_process_that_died_before_it_left_a_plan_has_nothing_to_say() -> None:
+def test_crash_before_the_first_plan_sends_no_announcement() -> None:
     mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     mine.close()
     with its:
         assert await_end(its, lambda _: None) is None
 
 
-def test_nobody_is_made_ready_to_speak_for_a_process_that_left_in_good_order(tmp_path: Path) -> None:
+def test_announcer_is_not_started_after_a_clean_exit(tmp_path: Path) -> None:
     will = CrashAnnouncerProcess(
         NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path),
         None,

@@ -1,4 +1,4 @@
-"""Two nodes find out which packets the way between them carries, and make room for a round of heartbeats."""
+"""Detection of MTU black holes, and receive buffer sizing for large clusters."""
 
 import random
 import socket
@@ -58,28 +58,28 @@ def up_to(limit: int) -> Carries:
     return lambda _, size: size <= limit
 
 
-def test_a_way_that_carries_all_costs_two_datagrams_a_round() -> None:
+def test_healthy_path_costs_two_datagrams_per_round() -> None:
     pair = Pair()
     pair.run(10 * ROUND_MS, up_to(1500))
     assert (pair.ever_narrow, pair.sent) == (False, 2 * 2 * 10)
 
 
 @pytest.mark.parametrize(("mtu", "limit", "passes"), [(1500, 1499, 1492), (1500, 1400, 1400), (9000, 1500, 1500)])
-def test_a_way_that_shrinks_is_known_at_both_ends_within_two_rounds(mtu: int, limit: int, passes: int) -> None:
+def test_reduced_mtu_is_detected_at_both_ends_within_two_rounds(mtu: int, limit: int, passes: int) -> None:
     pair = Pair(mtu)
     pair.run(ROUND_MS, up_to(mtu))
     pair.run(2 * ROUND_MS, up_to(limit))
     assert pair.known() == (NarrowPath("b", mtu, passes), NarrowPath("a", mtu, passes))
 
 
-def test_the_sender_learns_of_a_way_that_is_narrow_in_its_direction_alone() -> None:
+def test_sender_detects_a_one_way_black_hole() -> None:
     pair = Pair()
     pair.run(2 * ROUND_MS, lambda sender, size: sender == "b" or size <= 1300)
     pair.run(ROUND_MS, lambda sender, size: sender == "b" or size <= 1300)
     assert pair.known() == (NarrowPath("b", 1500, 1280), NarrowPath("a", 1500, 1280))
 
 
-def test_what_is_known_follows_the_way() -> None:
+def test_measured_mtu_follows_path_changes() -> None:
     pair = Pair()
     pair.run(3 * ROUND_MS, up_to(1400))
     pair.run(6 * ROUND_MS, up_to(1100))
@@ -88,7 +88,7 @@ def test_what_is_known_follows_the_way() -> None:
     assert pair.known() == (None, None)
 
 
-def test_interfaces_that_are_given_the_size_that_passes_end_it() -> None:
+def test_lowering_the_interface_mtu_clears_the_problem() -> None:
     pair = Pair()
     pair.run(3 * ROUND_MS, up_to(1400))
     pair.mtus = dict.fromkeys("ab", 1400)
@@ -96,14 +96,14 @@ def test_interfaces_that_are_given_the_size_that_passes_end_it() -> None:
     assert (pair.ever_narrow, pair.known()) == (True, (None, None))
 
 
-def test_nothing_is_said_of_a_way_that_is_cut() -> None:
+def test_disconnected_path_is_not_an_mtu_problem() -> None:
     pair = Pair()
     pair.run(3 * ROUND_MS, up_to(1400))
     pair.run((FORGOTTEN_AFTER + 1) * ROUND_MS, up_to(0))
     assert (pair.ever_narrow, pair.known()) == (True, (None, None))
 
 
-def test_loss_that_has_nothing_to_do_with_size_is_not_taken_for_it_and_does_not_hide_it() -> None:
+def test_random_loss_neither_mimics_nor_hides_a_black_hole() -> None:
     chance, pair = random.Random(1), Pair()
     pair.run(3_600_000, lambda *_: chance.random() > 0.2)
     assert not pair.ever_narrow
@@ -111,7 +111,7 @@ def test_loss_that_has_nothing_to_do_with_size_is_not_taken_for_it_and_does_not_
     assert pair.known() == (NarrowPath("b", 1500, 1400), NarrowPath("a", 1500, 1400))
 
 
-def test_a_node_that_is_not_heard_does_not_hurry_for_ever() -> None:
+def test_unanswered_node_does_not_probe_rapidly_forever() -> None:
     pair = Pair()
     pair.run(120_000, lambda sender, size: sender == "a" and size <= 1400)
     pair.sent = 0
@@ -119,7 +119,7 @@ def test_a_node_that_is_not_heard_does_not_hurry_for_ever() -> None:
     assert pair.sent == 2 * 2 * 10
 
 
-def test_a_node_behind_a_narrow_port_of_a_large_cluster_still_reports_in_a_small_packet() -> None:
+def test_mtu_report_fits_a_small_packet_in_a_large_cluster() -> None:
     sizes, names, now = LinkSizes("me"), [f"node{number:03}.example.com" for number in range(100)], Milliseconds(0)
     for name in names * 4:
         sizes.record_probe(name, 1024, now)
@@ -142,7 +142,7 @@ def test_the_status_names_link_peers_and_sizes() -> None:
 NODES = [f"node{number:03}.example.com" for number in range(100)]
 
 
-def test_no_heartbeat_of_a_hundred_nodes_is_dropped_while_nobody_reads() -> None:
+def test_receive_buffer_holds_the_heartbeats_of_a_hundred_nodes() -> None:
     lives = tuple(Member(name, 1_800_000_000) for name in NODES)
     view, answers = ViewId(7, NODES[0]), (100_000,) * 99
     beat = Heartbeat(lives[0], 100_000, "active", view, 100, 7, 7, lives[1:], True, "up", answers=answers)
@@ -158,14 +158,14 @@ def test_no_heartbeat_of_a_hundred_nodes_is_dropped_while_nobody_reads() -> None
         assert [len(sock.recv(65536)) for _ in NODES] == [len(datagram)] * len(NODES)
 
 
-def test_a_small_cluster_keeps_what_the_system_gives() -> None:
+def test_small_cluster_keeps_the_default_buffer_size() -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as sock:
         before = sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
         assert fit_buffers(sock, NODES[:3]) == []
         assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) == before
 
 
-def test_without_the_privilege_the_settings_that_would_help_are_named() -> None:
+def test_unprivileged_daemon_names_the_required_sysctls() -> None:
     class Unprivileged(socket.socket):
         def setsockopt(self, level, option, value):
             if option not in (socket.SO_RCVBUF, socket.SO_SNDBUF):

@@ -1,4 +1,4 @@
-"""The log: which notes go where, and that a renamed file is left to whoever renamed it."""
+"""Log format, destinations and rotation."""
 
 import os
 import re
@@ -78,7 +78,7 @@ def test_childrens_output_has_a_file_even_without_a_logfile(tmp_path: Path) -> N
         ("logfacility daemon\n", {"HA_LOGFACILITY": "daemon", "HA_debug": "0"}),
     ],
 )
-def test_agents_log_where_the_cluster_does(lines: str, expected: dict[str, str]) -> None:
+def test_agents_use_the_cluster_log_destinations(lines: str, expected: dict[str, str]) -> None:
     config = parse_ha_cf(f"auto_failback on\nbcast lo\nnode a\n{lines}".encode(), Path("ha.cf"), "a").config
     assert config is not None
     directories = NodeDirectories(Path("/etc"), Path("/state"), Path("/run"), Path("/log"))

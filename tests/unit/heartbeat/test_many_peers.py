@@ -1,4 +1,4 @@
-"""What waits where there are many peers, and what never does."""
+"""Large clusters batch membership updates, but never delay urgent ones."""
 
 import asyncio
 import socket
@@ -28,20 +28,20 @@ def having_spoken():
     return announcer, words
 
 
-def test_a_newcomer_among_many_is_told_later():
+def test_new_peer_is_announced_with_a_delay_in_a_large_cluster():
     announcer, words = having_spoken()
 
     assert announcer.is_due(replace(words, hears=PEERS), 100).at == TIMES.gap_ms(63) > 1000
 
 
-def test_the_last_for_whom_the_first_view_waits_is_told_at_once():
+def test_last_peer_needed_for_the_first_view_is_announced_immediately():
     announcer, words = having_spoken()
 
     assert announcer.is_due(replace(words, hears=PEERS), 100, others=63) is True
     assert announcer.is_due(replace(words, hears=PEERS, installed=4), 100, others=63) is not True
 
 
-def test_the_bound_of_a_broken_view_counts_from_the_news_and_not_from_the_look_at_them():
+def test_broken_view_timeout_starts_at_arrival_instead_of_processing():
     cluster = Cluster([f"n{number:02}" for number in range(24)])
     cluster.boot()
     cluster.run(3000)
@@ -59,7 +59,7 @@ def test_the_bound_of_a_broken_view_counts_from_the_news_and_not_from_the_look_a
     assert cluster.hosts["n00"].timers[BOUND_TIMER][0] == known_at + cluster.settings.deadtime_ms
 
 
-def test_a_loss_is_told_before_other_news_unless_a_view_without_the_lost_comes_first():
+def test_loss_is_announced_first_unless_a_view_already_excludes_the_node():
     announcer, words = having_spoken()
     announcer.is_due(replace(words, hears=PEERS), 100)
     lost = replace(words, hears=PEERS[1:])
@@ -69,14 +69,14 @@ def test_a_loss_is_told_before_other_news_unless_a_view_without_the_lost_comes_f
     assert announcer.is_due(lost, 500, is_adrift=True) is True
 
 
-def test_the_loss_of_the_controller_and_any_among_nine_nodes_is_told_at_once():
+def test_controller_loss_and_any_loss_among_nine_nodes_are_announced_immediately():
     announcer, words = having_spoken()
 
     assert announcer.is_due(replace(words, hears=PEERS[:8]), 101) is True
     assert announcer.is_due(replace(words, controller="restarting"), 102) is True
 
 
-def test_nothing_waits_among_five_nodes():
+def test_five_node_cluster_has_no_batching_delay():
     assert (TIMES.gap_ms(4), TIMES.search_interval_ms(4), TIMES.growth_ms(4), TIMES.read_delay_ms(4)) == (50, 0, 0, 0)
 
 
@@ -100,7 +100,7 @@ class Link:
         self.peer.close()
 
 
-def test_datagrams_wait_for_the_end_of_a_rest_unless_they_are_asked_for():
+def test_datagram_reads_are_batched_unless_requested():
     async def play():
         came, link = asyncio.Queue(), Link()
         watch = LinkManager(10_000, came.put_nowait, lambda note: None, lambda: None)
@@ -122,7 +122,7 @@ def test_datagrams_wait_for_the_end_of_a_rest_unless_they_are_asked_for():
     asyncio.run(play())
 
 
-def test_a_list_of_who_is_heard_is_made_once_and_everything_else_is_read_each_time():
+def test_only_the_reachable_peer_list_is_cached():
     announcer, words = having_spoken()
     reader = PacketReader()
     said = [words, replace(words, ready=False), replace(words, hears=PEERS[1:]), replace(words, hears=PEERS[:2])]

@@ -90,7 +90,7 @@ def test_a_node_that_is_not_in_the_node_list_joins_without_a_vote() -> None:
 # losing members
 
 
-def test_the_survivor_of_two_is_in_its_view_in_the_instant_its_detector_expires() -> None:
+def test_survivor_of_two_installs_its_view_as_soon_as_deadtime_expires() -> None:
     cluster = running("a", "b")
     cluster.crash("b")
     cluster.run(1300)
@@ -128,7 +128,7 @@ def test_a_member_that_lost_the_last_heartbeat_does_not_hold_up_the_others() -> 
     assert installed_at - min(times.values()) <= 20
 
 
-def test_a_node_that_says_goodbye_has_left_and_the_others_do_not_wait_for_deadtime() -> None:
+def test_clean_leave_does_not_wait_for_deadtime() -> None:
     cluster = running("a", "b", "c")
     cluster.stop("b")
     cluster.run(100)
@@ -173,7 +173,7 @@ def test_messages_of_the_agreement_that_are_lost_are_sent_again() -> None:
         assert cluster.in_one_view()
 
 
-def test_who_sends_heartbeats_but_does_not_vote_is_left_behind_after_two_rounds() -> None:
+def test_node_that_sends_heartbeats_but_no_vote_is_excluded_after_two_rounds() -> None:
     cluster = running("a", "b", "c")
     cluster.network.swallows = lambda sender, receiver, packet: sender == "c" and not isinstance(packet, Heartbeat)
     cluster.crash("a")
@@ -201,7 +201,7 @@ def test_a_node_without_agreement_for_deadtime_leaves_its_view_and_returns_when_
     assert cluster.in_one_view()
 
 
-def test_a_heartbeat_that_is_late_does_not_speak_for_a_view_that_had_to_be_left() -> None:
+def test_late_heartbeat_does_not_restore_an_abandoned_view() -> None:
     """Behind a busy processor its timer may come before that of the bound."""
     cluster = running("a", "b", "c")
     cluster.network.swallows = lambda sender, receiver, packet: not isinstance(packet, Heartbeat)
@@ -269,7 +269,7 @@ def test_two_views_of_one_number_have_no_member_in_common() -> None:
     assert (cluster.members("a"), cluster.members("b")) == (("a",), ("b",))
 
 
-def test_a_member_that_went_on_elsewhere_for_a_while_is_lost_and_joins_though_its_life_is_the_same() -> None:
+def test_member_from_an_intervening_view_is_lost_and_rejoins_in_the_same_incarnation() -> None:
     """c forms a view of its own while a and b see nothing of that: in the next view it is a stranger to them."""
     cluster = running("a", "b", "c")
     cluster.run(100)
@@ -303,7 +303,7 @@ def test_a_node_that_was_paused_leaves_its_view_first_and_joins_with_a_new_gener
     assert last_installed(cluster, "a").view.members[2].generation == 2
 
 
-def test_a_pause_shorter_than_deadtime_costs_nobody_a_view() -> None:
+def test_pause_shorter_than_deadtime_keeps_the_view() -> None:
     cluster = running("a", "b")
     before = number(cluster, "a")
     cluster.pause("b")
@@ -360,7 +360,7 @@ def test_a_slow_disk_does_not_hold_up_a_failover() -> None:
     assert cluster.members("b") == ("b", "c")
 
 
-def test_heartbeats_go_on_while_a_vote_waits_for_the_disk() -> None:
+def test_heartbeats_continue_while_a_vote_is_persisted() -> None:
     cluster = running("a", "b")
     cluster.fsync_ms = (3000, 3000)
     before = cluster.datagrams
@@ -371,7 +371,7 @@ def test_heartbeats_go_on_while_a_vote_waits_for_the_disk() -> None:
 # quorum that changes without a view
 
 
-def test_a_lonely_node_becomes_quorate_when_the_silence_has_lasted_for_initdead() -> None:
+def test_lone_node_becomes_quorate_after_initdead() -> None:
     """b is heard and not ready, so a is not alone; then b dies without ever having joined."""
     cluster = Cluster(["a", "b"])
     cluster.hosts["b"].executor = ExecutorState(empty=False, settled=False)

@@ -1,4 +1,4 @@
-"""The aggregate core: which effects, in which order."""
+"""The effects that `HeartbeatNode` returns, and their order."""
 
 import pytest
 
@@ -164,7 +164,7 @@ def test_a_heartbeat_follows_each_keepalive() -> None:
     assert SetTimer("heartbeat.next", Milliseconds(10_400)) in effects
 
 
-def test_a_heartbeat_is_sent_at_once_when_it_says_something_new_but_not_in_floods() -> None:
+def test_changed_heartbeat_is_sent_immediately_but_rate_limited() -> None:
     bench = Bench(nodes=("a", "b", "c", "d"))
     bench.live()
     effects = bench.beat(after_ms=100)
@@ -176,7 +176,7 @@ def test_a_heartbeat_is_sent_at_once_when_it_says_something_new_but_not_in_flood
     assert [heartbeat.hears for heartbeat in heartbeats(effects)] == [(B, Member("c", 1))]
 
 
-def test_a_state_that_cannot_be_written_ends_the_node() -> None:
+def test_state_write_failure_stops_the_node() -> None:
     bench = Bench()
     bench.give(Booted())
     effects = bench.give(PersistFailed(1, "no space left on device"))
@@ -188,7 +188,7 @@ def test_a_state_that_cannot_be_written_ends_the_node() -> None:
 # views
 
 
-def test_the_executor_hears_of_a_view_before_the_controller() -> None:
+def test_executor_receives_the_view_before_the_controller() -> None:
     effects = Bench().in_view()
     kinds = [type(effect) for effect in effects if isinstance(effect, TellExecutor | ToController)]
     assert kinds == [TellExecutor, ToController]
@@ -199,7 +199,7 @@ def test_the_executor_hears_of_a_view_before_the_controller() -> None:
     assert installed.quorum.basis == "majority"
 
 
-def test_the_others_are_told_to_install_in_the_same_turn() -> None:
+def test_install_message_is_sent_in_the_same_step() -> None:
     bench = Bench()
     bench.live()
     bench.beat(after_ms=30)
@@ -233,7 +233,7 @@ def test_a_vote_is_sent_when_it_is_on_disk_and_not_before() -> None:
     assert SendDatagram(("b",), Accept(A, ViewId(101, "b"))) in effects
 
 
-def test_a_heartbeat_that_shows_the_view_is_as_good_as_a_lost_install() -> None:
+def test_heartbeat_with_the_view_replaces_a_lost_install_message() -> None:
     bench = Bench()
     bench.live()
     bench.beat(view=ViewId(5, "b"))
@@ -243,7 +243,7 @@ def test_a_heartbeat_that_shows_the_view_is_as_good_as_a_lost_install() -> None:
     assert installed.view.number == 6
 
 
-def test_a_view_is_installed_once_however_often_it_is_said() -> None:
+def test_duplicate_install_messages_install_the_view_once() -> None:
     bench = Bench()
     bench.in_view()
     assert told(bench.receive(Install(B, ViewId(1, "a")))) == []
@@ -257,7 +257,7 @@ def test_an_installation_that_this_node_did_not_vote_for_changes_nothing() -> No
     assert bench.node.view == View(1, "a", (A, B))
 
 
-def test_packets_of_an_old_life_or_of_a_stranger_change_nothing() -> None:
+def test_packets_from_old_incarnations_and_unknown_nodes_are_ignored() -> None:
     bench = Bench()
     bench.live()
     bench.beat(sender=Member("b", 3), hears=())
@@ -269,7 +269,7 @@ def test_packets_of_an_old_life_or_of_a_stranger_change_nothing() -> None:
 # pauses
 
 
-def test_a_pause_takes_the_node_out_of_its_view_before_anything_else_and_begins_a_new_life() -> None:
+def test_pause_drops_the_view_first_and_starts_a_new_incarnation() -> None:
     bench = Bench()
     bench.in_view()
     effects = bench.give(Paused(Milliseconds(4000)), after_ms=4000)
@@ -290,7 +290,7 @@ def test_a_pause_takes_the_node_out_of_its_view_before_anything_else_and_begins_
 # controllers
 
 
-def test_a_controller_that_attaches_is_welcomed_with_where_things_stand() -> None:
+def test_attaching_controller_receives_the_current_state() -> None:
     bench = Bench()
     bench.in_view()
     bench.beat(view=ViewId(1, "a"), controller="restarting")
@@ -308,7 +308,7 @@ def test_an_executor_that_attaches_learns_the_view() -> None:
     assert of(TellExecutor, bench.give(ChildAttached("lrmd", 78))) == [TellExecutor(ViewState(1, 1))]
 
 
-def test_the_state_of_a_members_controller_is_told_when_it_changes() -> None:
+def test_peer_controller_state_changes_are_reported() -> None:
     bench = Bench()
     bench.in_view()
     view = ViewId(1, "a")
@@ -318,7 +318,7 @@ def test_the_state_of_a_members_controller_is_told_when_it_changes() -> None:
     assert told(bench.beat(view=view, controller="up")) == [PeerProcess("b", "up")]
 
 
-def test_what_a_member_said_of_its_controller_before_it_was_ready_to_join_is_not_told() -> None:
+def test_controller_state_from_before_a_peer_was_ready_is_not_reported() -> None:
     """It can join only with a controller; that heartbeat is merely older than its vote."""
     bench = Bench()
     bench.in_view()
@@ -343,7 +343,7 @@ def test_messages_travel_within_the_view() -> None:
     assert told(effects) == [Delivered(B, 1, b"answer")]
 
 
-def test_connections_of_the_old_life_are_closed_when_a_new_one_begins() -> None:
+def test_new_incarnation_closes_old_connections() -> None:
     bench = Bench()
     bench.in_view()
     bench.give(PeerLinkUp(B, 4))
@@ -355,7 +355,7 @@ def test_connections_of_the_old_life_are_closed_when_a_new_one_begins() -> None:
 # the node list
 
 
-def test_the_node_list_is_kept_when_a_majority_of_it_first_met_and_counts_before_ha_cf() -> None:
+def test_node_list_is_saved_at_the_first_majority_and_overrides_ha_cf() -> None:
     bench = Bench()
     (persist,) = of(Persist, bench.in_view())
     assert isinstance(persist, Persist)
@@ -366,7 +366,7 @@ def test_the_node_list_is_kept_when_a_majority_of_it_first_met_and_counts_before
     assert any("Nodes in ha.cf that have no vote yet: c." in note.text for note in notes)
 
 
-def test_a_changed_node_list_counts_once_it_is_on_disk() -> None:
+def test_changed_node_list_applies_once_persisted() -> None:
     bench = Bench()
     bench.sync(bench.in_view())
     effects = bench.give(ControllerSaid(NodeList(("a", "b", "c", "d"))))
@@ -409,7 +409,7 @@ def test_two_nodes_of_one_name_are_reported_once() -> None:
 # the end
 
 
-def test_a_node_that_stops_says_goodbye_a_few_times_and_ends() -> None:
+def test_stopping_node_repeats_its_leave_announcement_and_exits() -> None:
     bench = Bench()
     bench.in_view()
     bench.give(StopNodeAsked("an operator"))
@@ -436,7 +436,7 @@ def test_a_leaving_node_votes_for_nothing() -> None:
     assert of(SendDatagram, bench.receive(Propose(B, View(2, "b", (A, B)), (1, 1)))) == []
 
 
-def test_who_leaves_something_running_takes_nobody_in_who_could_not_know_it() -> None:
+def test_node_leaving_resources_running_admits_no_uninformed_peer() -> None:
     bench = Bench()
     bench.in_view()
     bench.beat(view=ViewId(1, "a"), hears=(A, C))
@@ -454,7 +454,7 @@ def test_who_leaves_something_running_takes_nobody_in_who_could_not_know_it() ->
 
 
 @pytest.mark.parametrize(("knows", "goodbyes"), [(1, 1), (0, 0)])
-def test_a_goodbye_is_said_only_where_the_members_know_what_is_left_running(knows: int, goodbyes: int) -> None:
+def test_clean_leave_requires_members_to_know_the_resources_left_running(knows: int, goodbyes: int) -> None:
     bench = Bench()
     bench.in_view()
     bench.give(StopNodeAsked("an operator"))
@@ -482,7 +482,7 @@ def test_the_last_node_that_leaves_something_running_is_not_reset(monkeypatch: p
 
 
 @pytest.mark.parametrize(("awaited", "cut_off", "kept"), [("vm", True, True), ("vm", False, False), ("", True, False)])
-def test_who_leaves_cut_off_while_a_guest_may_come_is_reset(monkeypatch, awaited, cut_off, kept) -> None:
+def test_isolated_node_leaving_during_an_incoming_migration_is_reset(monkeypatch, awaited, cut_off, kept) -> None:
     monkeypatch.setattr(ResetPromise, "settle", lambda promise, *_: setattr(promise, "given", True))
     bench = Bench()
     if cut_off:
@@ -504,7 +504,7 @@ def test_a_reset_reboots_at_once() -> None:
     assert effects[-1] == RebootNode("a stop failed")
 
 
-def test_a_changed_ha_cf_says_who_has_a_vote_only_until_a_majority_has_met() -> None:
+def test_ha_cf_defines_voters_only_until_the_first_majority() -> None:
     fresh = Bench(nodes=("a", "b", "c"))
     fresh.live()
     fresh.give(Reconfigured(("a", "b", "c", "d", "e")))

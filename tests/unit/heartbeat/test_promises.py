@@ -1,4 +1,4 @@
-"""What is on disk before it is used."""
+"""Generations and view numbers are persisted before they are used."""
 
 from heartbeat.events import DurableState
 from heartbeat.views.durable_state import RESERVE, DurableStateTracker
@@ -6,14 +6,14 @@ from heartbeat.views.durable_state import RESERVE, DurableStateTracker
 SAVED = DurableState(generation=4, voted=20, nodes=("a", "b"))
 
 
-def test_a_life_begins_above_every_generation_and_number_that_was_used() -> None:
+def test_incarnation_starts_above_all_used_generations_and_view_numbers() -> None:
     promises = DurableStateTracker(SAVED)
     persist = promises.allocate_generation()
     assert persist.state == DurableState(generation=5, voted=20 + RESERVE, nodes=("a", "b"))
     assert promises.synced == SAVED
 
 
-def test_a_number_is_covered_only_when_the_disk_has_it() -> None:
+def test_view_number_is_reserved_only_once_persisted() -> None:
     promises = DurableStateTracker(SAVED)
     persist = promises.allocate_generation()
     assert not promises.covers(21)
@@ -23,7 +23,7 @@ def test_a_number_is_covered_only_when_the_disk_has_it() -> None:
     assert not promises.covers(21 + RESERVE)
 
 
-def test_more_numbers_are_promised_before_the_reserve_runs_out_and_only_once() -> None:
+def test_reserve_is_extended_once_before_it_runs_out() -> None:
     promises = DurableStateTracker(SAVED)
     promises.persisted(promises.allocate_generation().token)
     assert promises.reserve(20 + RESERVE // 2) == []
@@ -32,7 +32,7 @@ def test_more_numbers_are_promised_before_the_reserve_runs_out_and_only_once() -
     assert promises.reserve(21 + RESERVE // 2) == []
 
 
-def test_a_later_write_holds_what_the_earlier_ones_did() -> None:
+def test_later_write_includes_earlier_changes() -> None:
     promises = DurableStateTracker(SAVED)
     first, second = promises.allocate_generation(), promises.save_voters(("a", "b", "c"))
     promises.persisted(second.token)
@@ -41,7 +41,7 @@ def test_a_later_write_holds_what_the_earlier_ones_did() -> None:
     assert promises.synced.nodes == ("a", "b", "c")
 
 
-def test_an_unknown_token_promises_nothing() -> None:
+def test_unknown_write_token_reserves_nothing() -> None:
     promises = DurableStateTracker(SAVED)
     promises.allocate_generation()
     promises.persisted(77)

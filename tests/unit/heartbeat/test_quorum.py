@@ -1,4 +1,4 @@
-"""What a view is worth."""
+"""Quorum calculation for a view."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def now(quorum: QuorumCore, at: Milliseconds = EARLY) -> Quorum:
         ("abcde", "abc", True),
     ],
 )
-def test_a_majority_is_one_of_all_votes(nodes: str, members: str, quorate: bool) -> None:
+def test_majority_is_computed_over_all_voters(nodes: str, members: str, quorate: bool) -> None:
     quorum = core(nodes)
     quorum.installed(view(1, *members), ())
     result = now(quorum, LATE)
@@ -45,7 +45,7 @@ def test_a_majority_is_one_of_all_votes(nodes: str, members: str, quorate: bool)
     assert result.basis == ("majority" if quorate else "none")
 
 
-def test_views_that_shrink_one_by_one_do_not_keep_a_majority_of_themselves() -> None:
+def test_shrinking_views_do_not_lower_the_quorum_threshold() -> None:
     quorum = core("abcde")
     for number, members in enumerate(("abcde", "abcd", "abc"), start=1):
         quorum.installed(view(number, *members), ())
@@ -61,7 +61,7 @@ def test_a_member_that_is_not_in_the_node_list_has_no_vote() -> None:
 
 
 @pytest.mark.parametrize("is_member", [True, False])
-def test_the_first_node_survives_the_one_that_joined_it_and_no_other(is_member: bool) -> None:
+def test_first_node_keeps_quorum_only_after_losing_the_peer_that_joined_it(is_member: bool) -> None:
     """`crm cluster join`: the second node is in the view before it has its vote."""
     quorum = QuorumCore("a", ("a",), initdead_ms=3000, waits_for_all=True)
     quorum.installed(view(1, "a", "b" if is_member else "x"), ())
@@ -89,14 +89,14 @@ def test_a_node_of_two_that_starts_alone_runs_resources_after_initdead_and_write
     assert quorum.result(silent_since=NEVER, now=Milliseconds(3000)) == Quorum(True, "alone", 1, 2, config_writes=False)
 
 
-def test_a_node_that_hears_the_other_is_not_alone_until_that_was_silent_for_initdead() -> None:
+def test_node_is_alone_only_after_its_peer_is_silent_for_initdead() -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a"), ())
     assert not quorum.result(silent_since=Milliseconds(4000), now=LATE).quorate
     assert quorum.result(silent_since=Milliseconds(4000), now=Milliseconds(7000)).basis == "alone"
 
 
-def test_a_node_that_runs_alone_does_not_stop_when_the_other_is_heard_again() -> None:
+def test_lone_node_keeps_quorum_when_its_peer_reappears() -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a"), ())
     now(quorum, LATE)
@@ -105,7 +105,7 @@ def test_a_node_that_runs_alone_does_not_stop_when_the_other_is_heard_again() ->
     assert now(quorum, LATE).basis == "majority"
 
 
-def test_a_node_that_the_other_does_not_hear_gives_up_the_quorum_of_two() -> None:
+def test_node_that_cannot_reach_its_live_peer_gives_up_two_node_quorum() -> None:
     """One direction of the link is cut: b went on alone and is heard, so b keeps the quorum."""
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
@@ -117,7 +117,7 @@ def test_a_node_that_the_other_does_not_hear_gives_up_the_quorum_of_two() -> Non
     assert now(quorum).basis == "two_node"
 
 
-def test_a_member_without_a_vote_is_of_one_mind_with_the_voter_of_its_view() -> None:
+def test_non_voter_has_the_same_quorum_as_the_voter_in_its_view() -> None:
     voter, guest = core("ab"), core("ab", me="x")
     for quorum in (voter, guest):
         quorum.installed(view(1, "a", "b", "x"), ())
@@ -127,7 +127,7 @@ def test_a_member_without_a_vote_is_of_one_mind_with_the_voter_of_its_view() -> 
 
 
 @pytest.mark.parametrize("forget", [QuorumCore.start_incarnation, QuorumCore.left_view])
-def test_a_new_life_and_a_lost_view_end_the_partnership(forget: object) -> None:
+def test_new_incarnation_or_lost_view_ends_two_node_quorum(forget: object) -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
     assert callable(forget)
@@ -136,7 +136,7 @@ def test_a_new_life_and_a_lost_view_end_the_partnership(forget: object) -> None:
     assert not now(quorum).quorate
 
 
-def test_time_gives_a_lonely_node_of_three_nothing() -> None:
+def test_lone_node_of_three_never_gains_quorum_by_waiting() -> None:
     quorum = core("abc")
     quorum.installed(view(1, "a"), ())
     result = now(quorum, LATE)
@@ -144,7 +144,7 @@ def test_time_gives_a_lonely_node_of_three_nothing() -> None:
     assert not quorum.may_become_alone(result)
 
 
-def test_a_new_node_list_counts_at_once() -> None:
+def test_new_node_list_applies_immediately() -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
     quorum.set_voters(("a", "b", "c"))
@@ -153,7 +153,7 @@ def test_a_new_node_list_counts_at_once() -> None:
     assert not now(quorum).quorate
 
 
-def test_who_waits_for_all_has_no_quorum_before_all_were_seen() -> None:
+def test_wait_for_all_withholds_quorum_until_all_nodes_were_seen() -> None:
     for nodes, first in (("ab", "a"), ("abc", "ab")):
         quorum = QuorumCore("a", tuple(nodes), 3000, waits_for_all=True)
         quorum.installed(view(1, *first), ())
@@ -166,21 +166,21 @@ def test_who_waits_for_all_has_no_quorum_before_all_were_seen() -> None:
         assert now(quorum).quorate, "it has seen them"
 
 
-def test_a_persons_word_ends_the_wait() -> None:
+def test_manual_confirmation_ends_wait_for_all() -> None:
     for nodes, first in (("ab", "a"), ("abc", "ab")):
         quorum = QuorumCore("a", tuple(nodes), 3000, waits_for_all=True)
         quorum.installed(view(1, *first), ())
         assert quorum.result(NEVER, EARLY, Evidence(down=(nodes[-1],))).quorate
 
 
-def test_who_joins_a_cluster_with_quorum_waits_for_nobody() -> None:
+def test_node_joins_a_quorate_cluster_without_waiting() -> None:
     quorum = QuorumCore("a", ("a", "b", "c"), 3000, waits_for_all=True)
     quorum.installed(view(4, "a", "b"), ())
     quorum.met_complete()
     assert now(quorum).quorate
 
 
-def test_who_was_refused_the_vote_goes_on_as_one_that_starts_alone() -> None:
+def test_node_denied_the_arbiter_vote_behaves_as_if_started_alone() -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
     quorum.installed(view(2, "a"), ())

@@ -1,4 +1,4 @@
-"""Seals, datagrams and stream handshakes: only what a node with the secret sent, once, unchanged, is accepted."""
+"""Authentication of datagrams and streams. Forged, modified and replayed messages are rejected."""
 
 import random
 
@@ -24,7 +24,7 @@ def keys(method: Method = "sha1", secret: bytes = SECRET, number: int = 1) -> Au
 
 
 @pytest.mark.parametrize("method", METHODS)
-def test_what_was_sealed_opens_in_its_place_only(method: Method) -> None:
+def test_message_verifies_only_in_its_original_context(method: Method) -> None:
     seal = derive_seal(Key(1, method, SECRET), b"here")
     sealed = seal.seal(5, b"header", b"payload")
     assert seal.open(5, b"header", sealed) == b"payload"
@@ -36,7 +36,7 @@ def test_what_was_sealed_opens_in_its_place_only(method: Method) -> None:
 
 
 @pytest.mark.parametrize("method", METHODS)
-def test_no_changed_bit_and_no_shortened_seal_opens(method: Method) -> None:
+def test_modified_or_truncated_message_is_rejected(method: Method) -> None:
     seal = derive_seal(Key(1, method, SECRET), b"here")
     sealed = seal.seal(1, b"", b"payload")
     for bit in range(len(sealed) * 8):
@@ -50,7 +50,7 @@ def test_no_changed_bit_and_no_shortened_seal_opens(method: Method) -> None:
 
 
 @pytest.mark.parametrize("method", REAL_METHODS)
-def test_another_secret_does_not_open(method: Method) -> None:
+def test_wrong_secret_is_rejected(method: Method) -> None:
     sealed = derive_seal(Key(1, method, SECRET), b"here").seal(1, b"", b"payload")
     with pytest.raises(BadSeal):
         derive_seal(Key(1, method, b"another"), b"here").open(1, b"", sealed)
@@ -63,7 +63,7 @@ def test_only_aes_hides_the_payload() -> None:
 
 
 @pytest.mark.parametrize("method", METHODS)
-def test_a_datagram_opens_once_on_each_link(method: Method) -> None:
+def test_datagram_is_accepted_once_per_link(method: Method) -> None:
     sealer, opener = DatagramSealer(keys(method), ALICE, SALT), DatagramOpener(keys(method))
     data = sealer.seal(b"hello")
     first = opener.open(data, "eth0")
@@ -84,7 +84,7 @@ def test_datagrams_may_overtake_each_other_within_the_window() -> None:
         opener.open(datagrams[0], "eth0")
 
 
-def test_an_earlier_life_is_refused_once_a_later_one_was_heard() -> None:
+def test_earlier_incarnation_is_rejected_after_a_later_one() -> None:
     opener = DatagramOpener(keys())
     old, new = DatagramSealer(keys(), Member("alice", 7), SALT), DatagramSealer(keys(), Member("alice", 8), OTHER_SALT)
     recorded = old.seal(b"old")
@@ -93,28 +93,28 @@ def test_an_earlier_life_is_refused_once_a_later_one_was_heard() -> None:
         opener.open(recorded, "eth0")
 
 
-def test_a_second_life_with_the_same_generation_is_refused() -> None:
+def test_second_incarnation_with_the_same_generation_is_rejected() -> None:
     opener = DatagramOpener(keys())
     opener.open(DatagramSealer(keys(), ALICE, SALT).seal(b"x"), "eth0")
     with pytest.raises(DatagramRefused, match="same generation"):
         opener.open(DatagramSealer(keys(), ALICE, OTHER_SALT).seal(b"x"), "eth0")
 
 
-def test_two_lives_never_share_a_key_even_when_the_generation_was_lost() -> None:
+def test_incarnations_never_share_a_key_even_if_the_generation_is_lost() -> None:
     one = DatagramSealer(keys("aes256-gcm"), ALICE, SALT).seal(b"payload")
     other = DatagramSealer(keys("aes256-gcm"), ALICE, OTHER_SALT).seal(b"payload")
     assert one[-23:] != other[-23:]
 
 
 @pytest.mark.parametrize("method", REAL_METHODS)
-def test_a_stranger_changes_nothing(method: Method) -> None:
+def test_unauthenticated_sender_changes_no_state(method: Method) -> None:
     opener = DatagramOpener(keys(method))
     with pytest.raises(DatagramRefused):
         opener.open(DatagramSealer(keys(method, b"guess"), Member("alice", 999), SALT).seal(b"x"), "eth0")
     assert opener.open(DatagramSealer(keys(method), ALICE, SALT).seal(b"x"), "eth0").sender == ALICE
 
 
-def test_a_key_that_is_not_in_authkeys_is_refused_and_one_that_is_there_is_taken() -> None:
+def test_only_keys_in_authkeys_are_accepted() -> None:
     old, new = Key(1, "sha1", b"old"), Key(2, "sha256", b"new")
     both = AuthKeys(old, {1: old, 2: new})
     data = DatagramSealer(AuthKeys(new, {2: new}), ALICE, SALT).seal(b"x")
@@ -134,7 +134,7 @@ def test_arbitrary_bytes_are_refused(seed: int) -> None:
             opener.open(bytes(data), "eth0")
 
 
-def test_a_window_takes_each_number_once_in_any_order() -> None:
+def test_replay_window_accepts_each_number_once_in_any_order() -> None:
     numbers = list(range(1, WINDOW + 1))
     random.Random(2).shuffle(numbers)
     window = ReplayWindow()
@@ -168,12 +168,12 @@ def test_two_nodes_with_the_secret_get_a_stream_in_strict_order(method: Method) 
 
 
 @pytest.mark.parametrize("method", REAL_METHODS)
-def test_a_stranger_gets_no_stream(method: Method) -> None:
+def test_handshake_fails_without_the_secret(method: Method) -> None:
     with pytest.raises(HandshakeFailed, match="does not have the cluster's key"):
         shake(keys(method, b"guess"), keys(method))
 
 
-def test_a_recorded_handshake_does_not_work_again() -> None:
+def test_replayed_handshake_is_rejected() -> None:
     connector = StreamHandshake(keys(), ALICE, b"1" * 32, expected="bob")
     first = StreamHandshake(keys(), BOB, b"2" * 32, expected=None)
     first.receive_hello(connector.hello)
@@ -201,7 +201,7 @@ def test_the_wrong_peer_and_our_own_name_are_refused() -> None:
         acceptor.receive_hello(connector.hello)
 
 
-def test_the_connectors_key_holds_for_both_so_that_keys_can_be_changed_node_by_node() -> None:
+def test_both_sides_use_the_initiators_key_to_allow_rolling_rotation() -> None:
     old, new = Key(1, "sha1", b"old"), Key(2, "aes256-gcm", b"the-new-and-longer-secret")
     alice, bob = shake(AuthKeys(new, {1: old, 2: new}), AuthKeys(old, {1: old, 2: new}))
     assert bob.open(alice.seal(b"x")) == b"x"
@@ -213,12 +213,12 @@ def test_the_connectors_key_holds_for_both_so_that_keys_can_be_changed_node_by_n
 @pytest.mark.parametrize(
     "data", [b"", b"GET / HTTP/1.1\r\n", b"PKS\x01" + bytes(41), b"PKS\x01" + bytes(41) + b"\x05a"]
 )
-def test_a_hello_that_is_none_is_refused(data: bytes) -> None:
+def test_invalid_hello_is_rejected(data: bytes) -> None:
     with pytest.raises(HandshakeFailed, match="does not use the Pacekeeper protocol"):
         StreamHandshake(keys(), BOB, b"2" * 32, expected=None).receive_hello(data)
 
 
-def test_refusals_are_told_once_and_then_at_a_bounded_rate() -> None:
+def test_rejection_logging_is_rate_limited() -> None:
     refusals = Refusals()
     notes = [
         refusals.count("10.0.0.9:694", "wrong digest", Milliseconds(at)) for at in range(0, 3 * LOG_INTERVAL_MS, 10)

@@ -1,4 +1,4 @@
-"""When a node promises to reset itself, and when it stops putting that off."""
+"""The conditions under which a node guarantees self-fencing, and under which it stops feeding its watchdog."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ def promised() -> ResetPromise:
     return promise
 
 
-def test_who_hears_no_majority_feeds_its_watchdog_for_half_of_its_time() -> None:
+def test_node_without_a_majority_feeds_the_watchdog_for_half_its_timeout() -> None:
     promise = promised()
     assert promise.may_feed(VOTERS, (), Milliseconds(1000 + LEASE_MS))
     assert not promise.may_feed(VOTERS, (), Milliseconds(1001 + LEASE_MS))
 
 
-def test_an_answer_counts_from_the_heartbeat_that_it_answers_however_late_it_comes() -> None:
+def test_lease_runs_from_the_acknowledged_heartbeat() -> None:
     promise = promised()
     promise.sent(2, Milliseconds(2000))
     promise.record_acknowledgement(beat(B, 1), A)
@@ -56,7 +56,7 @@ def test_an_answer_counts_from_the_heartbeat_that_it_answers_however_late_it_com
     assert not promise.may_feed(VOTERS, (), Milliseconds(2001 + LEASE_MS))
 
 
-def test_who_may_go_on_without_this_node_vouches_for_it_no_more() -> None:
+def test_peer_that_may_exclude_this_node_does_not_renew_its_lease() -> None:
     promise = promised()
     promise.sent(2, Milliseconds(4000))
     for peer in (B, C):
@@ -64,7 +64,7 @@ def test_who_may_go_on_without_this_node_vouches_for_it_no_more() -> None:
     assert not promise.may_feed(VOTERS, (), Milliseconds(1001 + LEASE_MS))
 
 
-def test_the_last_node_goes_on_where_all_others_left_in_good_order() -> None:
+def test_last_node_continues_if_all_others_left_cleanly() -> None:
     promise = promised()
     assert promise.may_feed(VOTERS, ("b", "c"), Milliseconds(60_000))
     assert not promise.may_feed(VOTERS, ("c",), Milliseconds(60_000))
@@ -75,17 +75,17 @@ def test_the_last_node_goes_on_where_all_others_left_in_good_order() -> None:
     [("ab", "", True), ("a", "", False), ("a", "b", False), ("a", "bc", True)],
     ids=["a majority knows", "cut off", "one is unaccounted for", "all others stopped before"],
 )
-def test_services_are_left_to_run_where_nobody_can_take_them_for_ended(know: str, down: str, may: bool) -> None:
+def test_services_are_left_running_only_if_no_peer_can_assume_them_stopped(know: str, down: str, may: bool) -> None:
     assert promised().may_disarm(know, VOTERS, down) == may
 
 
-def test_a_life_after_a_pause_needs_answers_of_its_own() -> None:
+def test_incarnation_after_a_pause_needs_new_acknowledgements() -> None:
     promise = promised()
     promise.start_incarnation()
     assert not promise.may_feed(VOTERS, (), Milliseconds(1200))
 
 
-def test_a_suspended_machine_whose_watchdog_slept_too_has_broken_its_promise() -> None:
+def test_suspend_that_also_stops_the_watchdog_violates_the_guarantee() -> None:
     promise = promised()
     assert promise.broken_by(WATCHDOG_MS)
     assert not promise.broken_by(WATCHDOG_MS - 1)
@@ -102,7 +102,7 @@ def test_a_suspended_machine_whose_watchdog_slept_too_has_broken_its_promise() -
     ],
     ids=["no watchdog", "one faster than deadtime", "two nodes", "a member of an older release", "not wanted"],
 )
-def test_nothing_is_promised_that_others_could_not_rely_on(
+def test_unreliable_self_fencing_is_not_advertised(
     watchdog_ms: int, voters: tuple[str, ...], answers: tuple[int | None, ...], wanted: bool
 ) -> None:
     promise = ResetPromise("a", keepalive_ms=1000, deadtime_ms=10_000)
@@ -116,7 +116,7 @@ def test_nothing_is_promised_that_others_could_not_rely_on(
     assert promise.may_feed(voters, (), Milliseconds(900_000)), "a watchdog for hangs alone is fed as ever"
 
 
-def test_a_promise_holds_until_everybody_has_heard_that_it_ends() -> None:
+def test_guarantee_lasts_until_all_peers_received_its_withdrawal() -> None:
     promise = promised()
     promise.wanted = False
     assert promise.settle(VIEW, VOTERS, (), Milliseconds(2000)) is None
@@ -130,7 +130,7 @@ def test_a_promise_holds_until_everybody_has_heard_that_it_ends() -> None:
     assert promise.may_feed(VOTERS, (), Milliseconds(900_000))
 
 
-def test_a_promise_counts_of_who_was_in_our_view_until_it_says_goodbye() -> None:
+def test_guarantee_of_a_former_member_applies_until_it_leaves_cleanly() -> None:
     peers = PeerPromises()
     peers.record_heartbeat(beat(B, 1, promises_ms=5000), None)
     assert peers.given == ()
@@ -140,7 +140,7 @@ def test_a_promise_counts_of_who_was_in_our_view_until_it_says_goodbye() -> None
     assert peers.given == ()
 
 
-def test_the_next_heartbeat_of_a_boot_reads_what_the_last_one_promised(tmp_path: Path) -> None:
+def test_guarantee_survives_a_daemon_restart_within_one_boot(tmp_path: Path) -> None:
     assert load_reset_promise(tmp_path) is None
     save_reset_promise(tmp_path, 10_000)
     assert load_reset_promise(tmp_path) == 10_000

@@ -132,7 +132,7 @@ def test_messages_wait_until_a_link_is_there(pair: Wire) -> None:
     assert pair.delivered[B] == [("a", 1, b"early")]
 
 
-def test_only_those_who_are_named_get_a_message() -> None:
+def test_only_named_recipients_get_a_message() -> None:
     wire = Wire(A, B, C)
     wire.install(1, A, B, C)
     for one, other in ((A, B), (A, C), (B, C)):
@@ -144,7 +144,7 @@ def test_only_those_who_are_named_get_a_message() -> None:
     assert wire.delivered[C] == [("a", 1, b"for c"), ("a", 1, b"for all")]
 
 
-def test_what_was_lost_with_a_link_is_sent_again_on_the_next_one(pair: Wire) -> None:
+def test_data_lost_with_a_link_is_resent_on_the_next_link(pair: Wire) -> None:
     first = pair.up(A, B)
     pair.settle()
     pair.give(A, SendPayload((), 1, b"one"))
@@ -165,7 +165,7 @@ def test_a_second_link_takes_over_at_once(pair: Wire) -> None:
     assert pair.delivered[B] == [("a", 1, b"one")]
 
 
-def test_a_large_message_travels_in_turns_of_bounded_size(pair: Wire) -> None:
+def test_large_message_is_sent_in_bounded_batches(pair: Wire) -> None:
     pair.up(A, B)
     pair.settle()
     payload = random.Random(1).randbytes(3 * WINDOW_BYTES)
@@ -177,7 +177,7 @@ def test_a_large_message_travels_in_turns_of_bounded_size(pair: Wire) -> None:
     assert pair.delivered[B] == [("a", 1, payload)]
 
 
-def test_without_acknowledgements_no_more_than_the_window_is_on_its_way() -> None:
+def test_unacknowledged_data_is_limited_to_the_window() -> None:
     stream = OutboundStream()
     assert stream.queue(1, bytes(4 * WINDOW_BYTES))
     sent = 0
@@ -196,7 +196,7 @@ def test_a_message_of_a_view_that_is_not_installed_here_yet_waits_for_it(pair: W
     assert pair.delivered[B] == [("a", 2, b"new")]
 
 
-def test_a_message_of_a_view_that_is_over_is_dropped_with_a_note(pair: Wire) -> None:
+def test_message_from_an_old_view_is_dropped_and_logged(pair: Wire) -> None:
     pair.up(A, B)
     pair.settle()
     pair.give(A, SendPayload((), 1, b"old"))
@@ -206,7 +206,7 @@ def test_a_message_of_a_view_that_is_over_is_dropped_with_a_note(pair: Wire) -> 
     assert any(isinstance(effect, Note) and effect.event == "session.dropped" for effect in pair.effects)
 
 
-def test_what_waits_for_a_view_that_never_comes_is_forgotten(pair: Wire) -> None:
+def test_messages_for_a_skipped_view_are_discarded(pair: Wire) -> None:
     pair.up(A, B)
     pair.give(A, MembersChanged(view(2, A, B)))
     pair.give(A, SendPayload((), 2, b"lost"))
@@ -233,7 +233,7 @@ def test_a_half_sent_message_of_an_old_view_is_cut_and_the_next_one_is_whole(pai
     assert pair.delivered[B] == [("a", 2, b"next")]
 
 
-def test_a_new_life_of_a_peer_starts_with_empty_streams(pair: Wire) -> None:
+def test_new_peer_incarnation_starts_with_empty_streams(pair: Wire) -> None:
     link = pair.up(A, B)
     pair.settle()
     pair.give(A, SendPayload((), 1, b"for the old life"))
@@ -247,7 +247,7 @@ def test_a_new_life_of_a_peer_starts_with_empty_streams(pair: Wire) -> None:
     assert pair.delivered[reborn] == [("a", 2, b"for the new life")]
 
 
-def test_an_old_life_of_a_peer_gets_no_link_any_more(pair: Wire) -> None:
+def test_link_from_an_old_peer_incarnation_is_closed(pair: Wire) -> None:
     reborn = Member("b", 2)
     pair.sessions[reborn], pair.delivered[reborn] = Session(reborn), []
     pair.up(A, reborn)
@@ -255,7 +255,7 @@ def test_an_old_life_of_a_peer_gets_no_link_any_more(pair: Wire) -> None:
     assert effects == [CloseLink(B, 99, "the connection is from before the peer's restart")]
 
 
-def test_nothing_is_queued_for_a_view_members_old_life_when_its_new_one_is_here(pair: Wire) -> None:
+def test_nothing_is_queued_for_a_superseded_incarnation(pair: Wire) -> None:
     reborn = Member("b", 2)
     pair.sessions[reborn], pair.delivered[reborn] = Session(reborn), []
     pair.up(A, reborn)
@@ -264,12 +264,12 @@ def test_nothing_is_queued_for_a_view_members_old_life_when_its_new_one_is_here(
     assert pair.delivered[reborn] == []
 
 
-def test_a_new_life_of_this_node_closes_all_links(pair: Wire) -> None:
+def test_new_local_incarnation_closes_all_links(pair: Wire) -> None:
     link = pair.up(A, B)
     assert CloseLink(B, link, "this node is rejoining the cluster") in pair.give(A, LifeChanged(Member("a", 2)))
 
 
-def test_an_acknowledgement_of_what_was_never_sent_costs_the_link(pair: Wire) -> None:
+def test_acknowledgement_of_unsent_data_closes_the_link(pair: Wire) -> None:
     link = pair.up(A, B)
     effects = pair.give(A, SegmentReceived(B, link, Ack(7)))
     assert effects[0] == CloseLink(B, link, "the peer acknowledged chunk 7, which was never sent")
@@ -281,7 +281,7 @@ def test_a_segment_from_a_link_that_is_not_known_changes_nothing(pair: Wire) -> 
     assert pair.delivered[A] == []
 
 
-def test_a_message_without_end_costs_the_link(pair: Wire) -> None:
+def test_oversized_message_closes_the_link(pair: Wire) -> None:
     link = pair.up(A, B)
     piece = bytes(MESSAGE_MAX)
     pair.give(A, SegmentReceived(B, link, Chunk(1, 1, False, False, 0, piece)))
@@ -289,7 +289,7 @@ def test_a_message_without_end_costs_the_link(pair: Wire) -> None:
     assert any(isinstance(effect, CloseLink) for effect in effects)
 
 
-def test_a_peer_that_takes_nothing_breaks_its_stream_and_later_messages_of_the_view_are_not_sent(pair: Wire) -> None:
+def test_stalled_peer_breaks_its_stream_for_the_rest_of_the_view(pair: Wire) -> None:
     block = bytes(MESSAGE_MAX // 4)
     for _ in range(5):
         assert pair.give(A, SendPayload((), 1, block)) == []
@@ -299,7 +299,7 @@ def test_a_peer_that_takes_nothing_breaks_its_stream_and_later_messages_of_the_v
     assert pair.give(A, SendPayload((), 2, b"x")) == []
 
 
-def test_more_than_can_be_held_for_a_later_view_breaks_the_stream_without_a_hole(pair: Wire) -> None:
+def test_buffer_overflow_for_a_later_view_breaks_the_stream_without_a_gap(pair: Wire) -> None:
     link = pair.up(A, B)
     block = bytes(MESSAGE_MAX // 2 + 1)
     for number, data in enumerate((block, block, b"after the hole"), start=1):
@@ -310,7 +310,7 @@ def test_more_than_can_be_held_for_a_later_view_breaks_the_stream_without_a_hole
     assert [len(payload) for _, _, payload in pair.delivered[A]] == [len(block)]
 
 
-def test_every_link_begins_with_what_this_side_has() -> None:
+def test_every_link_starts_with_an_acknowledgement() -> None:
     session = Session(A)
     assert session.handle(PeerLinkUp(B, 1), NOW) == [SendSegment(B, 1, Resume(0))]
 
@@ -347,7 +347,7 @@ def test_links_that_break_at_random_lose_repeat_and_reorder_nothing(seed: int) -
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_views_that_change_at_random_never_let_a_message_out_of_its_view_or_leave_a_hole(seed: int) -> None:
+def test_random_view_changes_preserve_same_view_delivery_without_gaps(seed: int) -> None:
     choice = random.Random(seed)
     wire = Wire(A, B)
     current = {A: 0, B: 0}

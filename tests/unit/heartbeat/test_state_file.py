@@ -1,4 +1,4 @@
-"""The state on disk: whole or not there, and never taken for an empty one when it is damaged."""
+"""The state file is written atomically, and a corrupt file is never treated as empty."""
 
 import zlib
 from pathlib import Path
@@ -12,7 +12,7 @@ from heartbeat.events import DurableState
 STATE = DurableState(generation=1_700_000_003, voted=17, nodes=("one", "two"))
 
 
-def test_what_was_written_is_read(tmp_path: Path) -> None:
+def test_state_round_trips(tmp_path: Path) -> None:
     write_state(tmp_path, STATE)
     assert read_state(tmp_path, 0) == STATE
     write_state(tmp_path, msgspec.structs.replace(STATE, voted=18))
@@ -56,7 +56,7 @@ def test_a_damaged_file_is_an_error_that_names_it(tmp_path: Path, change: str) -
         read_state(tmp_path, 0)
 
 
-def test_a_state_that_can_not_be_written_is_told_and_leaves_the_old_one(tmp_path: Path) -> None:
+def test_write_failure_is_reported_and_preserves_the_old_state(tmp_path: Path) -> None:
     with pytest.raises(OSError, match="No such file"):
         write_state(tmp_path / "missing", STATE)
     write_state(tmp_path, STATE)
@@ -67,7 +67,7 @@ def test_a_state_that_can_not_be_written_is_told_and_leaves_the_old_one(tmp_path
     assert read_state(tmp_path, 0) == STATE
 
 
-def test_version_0_1_0_reads_what_is_written_now(tmp_path: Path) -> None:
+def test_version_0_1_0_reads_the_current_format(tmp_path: Path) -> None:
     """It knows three fields of the state, and its checksum is about these."""
 
     class Released(msgspec.Struct):

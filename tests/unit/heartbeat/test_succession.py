@@ -1,4 +1,4 @@
-"""Who received no heartbeats from whom, as a member tells it when `b` is left out of the next view."""
+"""The reason that a member reports when node `b` is excluded from the next view."""
 
 import pytest
 
@@ -17,7 +17,7 @@ A, B, C = (Member(name, 1) for name in "abc")
         ((A, C), 900, ""),  # it has fallen silent, and this node's timer is the last to fire
     ],
 )
-def test_a_node_that_is_still_heard_was_lost_by_somebodys_deafness(b_hears, now, told):
+def test_loss_of_a_reachable_node_names_the_node_that_missed_heartbeats(b_hears, now, told):
     peers = detector()
     peers.receive(beat(1, hears=b_hears), at(100))
     installed = compare_views(C, View(1, "a", (A, B, C)), View(2, "a", (A, C)), (1, 1), peers, at(now))

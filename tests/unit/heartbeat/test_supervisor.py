@@ -1,4 +1,4 @@
-"""The supervisor: children stay alive, the peers learn what became of crmd, and a goodbye is never a lie."""
+"""The supervisor restarts daemons, reports crmd's state, and announces a clean leave only when that is safe."""
 
 import pytest
 
@@ -176,7 +176,7 @@ def test_a_death_long_after_three_others_is_a_restart_again() -> None:
     assert node.controller() == "restarting"
 
 
-def test_a_crmd_that_stops_saying_that_it_turns_is_killed_and_replaced() -> None:
+def test_crmd_that_stops_sending_keepalives_is_killed_and_replaced() -> None:
     node = running()
     node.give(ControllerTold(StillHere()))
     node.wait(HANG_MS - 1)
@@ -189,7 +189,7 @@ def test_a_crmd_that_stops_saying_that_it_turns_is_killed_and_replaced() -> None
 
 @pytest.mark.parametrize("pause_ms", [8_700, 9_990, 12_000, 28_000])
 @pytest.mark.parametrize("after_ms", [0, 999])
-def test_a_pause_of_the_machine_is_not_held_against_crmd(after_ms, pause_ms):
+def test_machine_pause_does_not_time_out_crmd(after_ms, pause_ms):
     node = running()
     for _ in range(3):
         node.give(ControllerTold(StillHere()))
@@ -199,7 +199,7 @@ def test_a_pause_of_the_machine_is_not_held_against_crmd(after_ms, pause_ms):
     assert node.wait(HANG_MS - 5_000) == [KillProcess("crmd", node.pids["crmd"])], "one that hangs is still found"
 
 
-def test_nor_against_one_that_is_being_started():
+def test_machine_pause_does_not_time_out_a_starting_crmd():
     node = running()
     node.die("crmd")
     node.run("crmd")
@@ -211,7 +211,7 @@ def test_nor_against_one_that_is_being_started():
 
 
 @pytest.mark.parametrize(("share", "least_ms", "most_ms"), [(0.5, 8_000, 10_000), (1.0, 15_000, 20_000)])
-def test_the_time_in_which_crmd_has_no_processor_does_not_count_up_to_a_limit(share, least_ms, most_ms):
+def test_cpu_starvation_extends_the_crmd_timeout_up_to_a_limit(share, least_ms, most_ms):
     node = running()
     node.die("crmd")
     node.run("crmd")
@@ -222,7 +222,7 @@ def test_the_time_in_which_crmd_has_no_processor_does_not_count_up_to_a_limit(sh
     assert node.controller() == "gone"
 
 
-def test_a_child_that_can_not_be_started_is_tried_again_later_and_later() -> None:
+def test_failed_child_start_is_retried_with_backoff() -> None:
     node = Node()
     node.give(Begin())
     attempts = 0
@@ -241,7 +241,7 @@ def test_a_child_that_does_not_attach_is_killed() -> None:
     assert node.give(ProcessExited("lrmd", node.pids["lrmd"], "signal KILL")) == [StartProcess("lrmd")]
 
 
-def test_a_child_of_an_earlier_life_that_attaches_is_kept_and_its_successor_is_not_missed() -> None:
+def test_child_of_a_previous_daemon_is_adopted_instead_of_its_replacement() -> None:
     node = Node()
     node.give(Begin())
     node.give(ChildAttached("lrmd", 7))
@@ -251,7 +251,7 @@ def test_a_child_of_an_earlier_life_that_attaches_is_kept_and_its_successor_is_n
     assert node.give(ProcessExited("lrmd", 7, "ended")) == [StartProcess("lrmd")]
 
 
-def test_a_new_lrmd_must_speak_for_itself() -> None:
+def test_new_lrmd_must_report_its_own_state() -> None:
     node = Node()
     node.give(Begin())
     node.attach("lrmd")
@@ -262,7 +262,7 @@ def test_a_new_lrmd_must_speak_for_itself() -> None:
     assert not node.core.ready
 
 
-def test_stopping_in_good_order() -> None:
+def test_clean_shutdown() -> None:
     node = running()
     node.give(ExecutorReported(BUSY))
     assert node.give(StopNodeAsked("stop")) == [ToController(StopRequested("stop"))]
@@ -287,21 +287,21 @@ def test_a_crmd_that_returns_while_the_node_stops_is_asked_again() -> None:
     assert node.attach("crmd") == [ToController(StopRequested("stop"))]
 
 
-def test_lrmd_stops_what_is_left_when_crmd_does_not_come_back() -> None:
+def test_lrmd_stops_remaining_resources_if_crmd_does_not_return() -> None:
     node = running()
     node.give(StopNodeAsked("stop"))
     node.die("crmd")
     assert node.wait(5000) == [TellExecutor(StopEverything("stop"))]
 
 
-def test_lrmd_stops_what_is_left_when_crmd_is_gone_already() -> None:
+def test_lrmd_stops_remaining_resources_if_crmd_is_already_gone() -> None:
     node = running()
     node.die("crmd")
     node.wait(5000)
     assert node.give(StopNodeAsked("stop")) == [TellExecutor(StopEverything("stop"))]
 
 
-def test_a_crmd_that_is_there_decides_itself_how_long_it_takes() -> None:
+def test_running_crmd_controls_the_shutdown_duration() -> None:
     node = running()
     node.give(StopNodeAsked("stop"))
     assert node.wait(3 * MOVING_MS_MAX) == []
@@ -309,7 +309,7 @@ def test_a_crmd_that_is_there_decides_itself_how_long_it_takes() -> None:
     assert node.attach("lrmd") == [TellExecutor(StopEverything("stop", ("db",)))]
 
 
-def test_a_machine_that_goes_down_waits_for_no_crmd() -> None:
+def test_system_shutdown_does_not_wait_indefinitely_for_crmd() -> None:
     node = running()
     node.give(ExecutorReported(BUSY))
     node.give(StopNodeAsked("stop"))
@@ -323,7 +323,7 @@ def test_a_machine_that_goes_down_waits_for_no_crmd() -> None:
     ]
 
 
-def test_no_goodbye_is_said_when_lrmd_ended_without_being_empty() -> None:
+def test_no_leave_is_announced_if_lrmd_exits_with_active_resources() -> None:
     node = running()
     node.give(StopNodeAsked("stop"))
     node.give(ControllerTold(StopReady()))
@@ -332,7 +332,7 @@ def test_no_goodbye_is_said_when_lrmd_ended_without_being_empty() -> None:
     assert node.attach("lrmd") == [TellExecutor(StopEverything("stop"))]
 
 
-def test_a_node_whose_lrmd_dies_over_its_resources_leaves_without_a_goodbye() -> None:
+def test_node_leaves_uncleanly_if_lrmd_keeps_dying_during_stops() -> None:
     node = running()
     node.give(StopNodeAsked("stop"))
     node.give(ControllerTold(StopReady()))
@@ -347,7 +347,7 @@ def test_a_node_whose_lrmd_dies_over_its_resources_leaves_without_a_goodbye() ->
     ]
 
 
-def test_a_node_that_can_not_stop_its_resources_leaves_without_a_goodbye() -> None:
+def test_node_leaves_uncleanly_if_resources_cannot_stop() -> None:
     node = running()
     node.give(ExecutorReported(BUSY))
     node.give(StopNodeAsked("stop"))
@@ -355,7 +355,7 @@ def test_a_node_that_can_not_stop_its_resources_leaves_without_a_goodbye() -> No
     assert node.wait(20 * 60_000) == [EndHeartbeat(1, "lrmd did not stop all resources in time")]
 
 
-def test_the_states_of_the_children_and_of_a_stop_are_shown_in_words() -> None:
+def test_child_and_shutdown_states_have_descriptions() -> None:
     node = running()
     assert node.core.processes == (("lrmd", "running (pid 101)"), ("crmd", "running (pid 102)"))
     node.give(StopNodeAsked("stop"))
@@ -379,7 +379,7 @@ def surrendering() -> Node:
     return node
 
 
-def test_without_fencing_everything_is_stopped_before_the_peers_hear_that_crmd_is_gone() -> None:
+def test_without_fencing_the_node_drains_before_crmd_is_reported_gone() -> None:
     node = surrendering()
     assert node.controller() == "emptying"
     assert node.wait(5000) == []
@@ -393,7 +393,7 @@ def test_without_fencing_everything_is_stopped_before_the_peers_hear_that_crmd_i
     assert node.core.ready
 
 
-def test_without_fencing_a_crmd_that_is_not_back_in_time_counts_as_gone_only_when_everything_is_stopped() -> None:
+def test_without_fencing_a_timed_out_crmd_is_gone_only_after_draining() -> None:
     node = unfenced()
     node.die("crmd")
     assert [type(effect) for effect in node.wait(5000)] == [TellExecutor]
@@ -403,7 +403,7 @@ def test_without_fencing_a_crmd_that_is_not_back_in_time_counts_as_gone_only_whe
     assert node.controller() == "gone"
 
 
-def test_a_crmd_that_comes_back_while_everything_is_being_stopped_begins_anew_afterwards() -> None:
+def test_crmd_that_returns_during_draining_is_restarted_afterwards() -> None:
     node = unfenced()
     node.die("crmd")
     node.wait(5000)
@@ -413,21 +413,21 @@ def test_a_crmd_that_comes_back_while_everything_is_being_stopped_begins_anew_af
     assert node.die("lrmd", "exit code 0") == [StartProcess("lrmd"), StartProcess("crmd")]
 
 
-def test_an_lrmd_that_dies_while_it_stops_everything_is_told_again() -> None:
+def test_drain_request_is_repeated_after_an_lrmd_crash() -> None:
     node = surrendering()
     assert node.die("lrmd") == [StartProcess("lrmd")]
     assert [type(effect) for effect in node.attach("lrmd")] == [TellExecutor]
     assert node.controller() == "emptying"
 
 
-def test_the_peers_wait_no_longer_than_a_bound_for_a_node_that_can_not_stop_everything() -> None:
+def test_peers_wait_a_limited_time_for_a_node_that_cannot_drain() -> None:
     node = surrendering()
     effects = node.wait(SURRENDER_MS_MAX)
     assert effects == [StartProcess("crmd")]
     assert node.controller() == "gone"
 
 
-def test_without_fencing_a_node_that_is_alone_keeps_what_it_runs_until_others_come() -> None:
+def test_without_fencing_a_lone_node_keeps_its_resources_until_peers_join() -> None:
     node = unfenced(accompanied=False)
     node.die("crmd")
     assert node.wait(5000) == []
@@ -439,7 +439,7 @@ def test_without_fencing_a_node_that_is_alone_keeps_what_it_runs_until_others_co
     assert node.controller() == "gone"
 
 
-def test_with_fencing_the_peers_hear_at_once_that_crmd_is_gone_and_nothing_is_stopped() -> None:
+def test_with_fencing_crmd_is_reported_gone_immediately_without_draining() -> None:
     node = running()
     node.give(CompanyChanged(accompanied=True))
     node.give(ControllerTold(StillHere(fencing=True)))
@@ -448,14 +448,14 @@ def test_with_fencing_the_peers_hear_at_once_that_crmd_is_gone_and_nothing_is_st
     assert node.controller() == "gone"
 
 
-def test_a_node_that_is_asked_to_stop_while_it_surrenders_says_goodbye_when_it_is_empty() -> None:
+def test_stop_during_draining_leaves_cleanly_once_drained() -> None:
     node = surrendering()
     assert [type(effect) for effect in node.give(StopNodeAsked("stop"))] == [TellExecutor]
     node.give(ExecutorReported(EMPTY))
     assert node.die("lrmd", "exit code 0") == [SayGoodbye("stop")]
 
 
-def test_without_fencing_a_leaving_node_whose_crmd_dies_is_not_taken_over_before_it_is_empty() -> None:
+def test_without_fencing_a_crmd_crash_during_shutdown_delays_failover_until_drained() -> None:
     node = unfenced()
     node.give(StopNodeAsked("stop"))
     node.die("crmd")

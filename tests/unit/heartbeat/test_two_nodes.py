@@ -1,4 +1,4 @@
-"""Two nodes after every single cut and crash: who serves, by what decides between them."""
+"""The outcome of every single link failure and crash in a two-node cluster, for each tiebreaker."""
 
 from pathlib import Path
 from random import Random
@@ -37,7 +37,7 @@ def table() -> list[str]:
     return lines
 
 
-def test_the_manual_has_what_really_happens() -> None:
+def test_table_in_the_manual_matches_the_simulation() -> None:
     expected = "\n".join(table())
     assert expected in PAGE.read_text(encoding="utf-8"), f"{PAGE.name} needs this table:\n{expected}"
 
@@ -61,13 +61,13 @@ def test_with_an_arbiter_exactly_one_side_serves_after_every_single_fault(strike
 
 
 @pytest.mark.parametrize("strike", [*CRASHES, *ISOLATIONS, *ways(*NODES, ROUTER)])
-def test_with_an_address_alone_only_a_cut_between_the_nodes_leaves_both(strike: str) -> None:
+def test_with_a_ping_address_only_a_partition_between_the_nodes_causes_split_brain(strike: str) -> None:
     said = outcome(TIES["ping"], strike)
     assert said != "nobody"
     assert (said == "both, apart") == (strike == "n1-n2")
 
 
-def test_a_router_that_restarts_stops_nobody_even_when_a_node_dies_meanwhile() -> None:
+def test_router_restart_stops_no_node_even_if_a_peer_dies_meanwhile() -> None:
     pair = Pair(TIES["ping"])
     pair.together()
     pair.strike(ROUTER)
@@ -83,7 +83,7 @@ def test_a_router_that_restarts_stops_nobody_even_when_a_node_dies_meanwhile() -
     assert pair.serving() == ["n2"], "it has been found that this node may go on"
 
 
-def test_a_node_that_was_cut_off_from_everything_serves_again_with_the_other() -> None:
+def test_isolated_node_resumes_service_after_rejoining() -> None:
     for ties in (TIES["ping"], TIES["arbiter"]):
         pair = Pair(ties)
         pair.together()
@@ -96,7 +96,7 @@ def test_a_node_that_was_cut_off_from_everything_serves_again_with_the_other() -
         assert pair.in_one_view()
 
 
-def test_who_comes_up_alone_after_losing_does_not_serve_beside_the_winner() -> None:
+def test_loser_that_restarts_alone_runs_no_resources() -> None:
     """Its reset has not mended the network: without the vote it would have the winner fenced, and so on."""
     pair = Pair(TIES["arbiter"], fencing=True)
     pair.together()
@@ -112,7 +112,7 @@ def test_who_comes_up_alone_after_losing_does_not_serve_beside_the_winner() -> N
         assert pair.serving() == [winner]
 
 
-def test_who_was_reset_while_both_went_on_does_not_have_the_winner_fenced() -> None:
+def test_node_reset_during_split_brain_does_not_fence_the_winner() -> None:
     pair = Pair(TIES["neither"], fencing=True)
     pair.together()
     pair.strike("n1-n2")
@@ -175,7 +175,7 @@ def check(pair: Pair) -> None:
 
 
 @pytest.mark.parametrize("seeds", [range(start, start + 10) for start in range(0, 40, 10)])
-def test_whatever_happens_no_two_nodes_go_on_beside_an_arbiter(seeds: range) -> None:
+def test_arbiter_prevents_split_brain_under_random_faults(seeds: range) -> None:
     for seed in seeds:
         pair = histories(seed)
         pair.heal()
@@ -184,7 +184,7 @@ def test_whatever_happens_no_two_nodes_go_on_beside_an_arbiter(seeds: range) -> 
         assert pair.serving() == list(NODES), "\n".join(pair.trace[-40:])
 
 
-def test_a_node_whose_partner_has_no_arbiter_goes_on_without_one() -> None:
+def test_arbiter_is_ignored_if_the_peer_does_not_use_it() -> None:
     """As in a cluster of two versions: the other one will never ask."""
     pair = Pair(TIES["arbiter"])
     pair.boot("n1")

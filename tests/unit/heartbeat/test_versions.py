@@ -1,4 +1,4 @@
-"""Nodes whose versions have no protocol in common: one cluster goes on, and nobody begins a second one."""
+"""Nodes with incompatible protocol versions never form a second cluster."""
 
 from msgspec.structs import replace
 
@@ -19,7 +19,7 @@ def test_a_version_in_common_is_enough() -> None:
     assert protocol_versions.is_understood(beat(protocol_versions.NEWEST, protocol_versions.NEWEST + 3))
 
 
-def test_a_member_leaves_a_stranger_out_and_says_so_once() -> None:
+def test_member_excludes_an_incompatible_node_and_logs_it_once() -> None:
     bench = Bench()
     bench.in_view()
     stranger = replace(beat(7, 8), sender=replace(B, name="c", generation=5))
@@ -30,14 +30,14 @@ def test_a_member_leaves_a_stranger_out_and_says_so_once() -> None:
     assert of(EndHeartbeat, effects) == []
 
 
-def test_who_comes_to_a_cluster_that_is_too_new_for_it_ends_and_says_what_to_install() -> None:
+def test_node_too_old_for_the_cluster_exits_with_upgrade_advice() -> None:
     bench = Bench()
     bench.live()
     (end,) = of(EndHeartbeat, bench.receive(beat(7, 8, ViewId(3, "b"))))
     assert "an incompatible newer version (protocol 7 to 8; this node supports 1 to 1)" in end.reason
 
 
-def test_of_two_that_begin_the_older_one_ends(monkeypatch) -> None:
+def test_older_of_two_incompatible_starting_nodes_exits(monkeypatch) -> None:
     older = Bench()
     older.live()
     assert of(EndHeartbeat, older.receive(beat(7, 8)))

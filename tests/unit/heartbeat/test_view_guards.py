@@ -21,7 +21,7 @@ def test_late_vote_for_an_earlier_proposal_is_ignored():
     assert agreed(agreement.accepted(Accept(B, ViewId(2, "a"))))
 
 
-def test_first_view_waits_for_a_peer_that_is_heard_but_not_ready():
+def test_first_view_waits_for_a_reachable_peer_that_is_not_ready():
     cluster = Cluster(["a", "b"])
     cluster.hosts["b"].executor = ExecutorState(empty=False, settled=False)
     cluster.boot()

@@ -1,4 +1,4 @@
-"""The watchdog device, with a stand-in at the border to the kernel that behaves as its drivers do."""
+"""The watchdog device, tested against a fake of the kernel's driver interface."""
 
 import errno
 import fcntl
@@ -70,7 +70,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
 
 
 @pytest.mark.parametrize(("deadtime", "timeout"), [(30_000, 30), (10_001, 11), (600, 2)])
-def test_the_machine_is_rebooted_when_the_others_take_over(machine: Machine, deadtime: int, timeout: int) -> None:
+def test_watchdog_expires_by_the_time_failover_begins(machine: Machine, deadtime: int, timeout: int) -> None:
     driver = Driver()
     _, said = machine.arm(driver, deadtime)
     assert driver.timeout == timeout
@@ -83,7 +83,7 @@ def test_the_machine_is_rebooted_when_the_others_take_over(machine: Machine, dea
     [(Driver(MAGICCLOSE), 60), (Driver(shortest=15), 15), (Driver(step=60), 60)],
     ids=["can't be set", "not so short", "in minutes"],
 )
-def test_a_device_that_is_slower_than_the_others_is_an_error_that_says_what_follows(
+def test_device_slower_than_failover_logs_an_error_with_the_consequence(
     machine: Machine, driver: Driver, timeout: int
 ) -> None:
     _, said = machine.arm(driver)
@@ -101,7 +101,7 @@ def test_a_device_that_cannot_wait_as_long_as_deadtime_is_left_as_it_is(machine:
     assert list(said) == ["watchdog.armed"]
 
 
-def test_a_device_that_says_nothing_is_armed_all_the_same(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_device_that_answers_no_queries_is_still_armed(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     armed, notes = arm(str(machine.device), Milliseconds(1000), Milliseconds(0))
     assert armed is not None
@@ -111,9 +111,7 @@ def test_a_device_that_says_nothing_is_armed_all_the_same(machine: Machine, monk
 
 
 @pytest.mark.parametrize(("pretimeout", "left"), [(9, 0), (5, 5), (40, 0)])
-def test_a_warning_ahead_of_the_time_must_not_strike_a_node_that_feeds(
-    machine: Machine, pretimeout: int, left: int
-) -> None:
+def test_pretimeout_does_not_fire_while_the_watchdog_is_fed(machine: Machine, pretimeout: int, left: int) -> None:
     driver = Driver()
     driver.pretimeout = pretimeout
     machine.arm(driver)
@@ -124,12 +122,12 @@ def test_a_warning_ahead_of_the_time_must_not_strike_a_node_that_feeds(
     ("options", "words"),
     [(SETTIMEOUT, "but not if heartbeat crashes"), (FULL | ALARMONLY, "raises an alarm and does not reboot")],
 )
-def test_a_device_that_does_less_than_people_expect_is_told(machine: Machine, options: int, words: str) -> None:
+def test_device_limitations_are_logged(machine: Machine, options: int, words: str) -> None:
     _, said = machine.arm(Driver(options))
     assert words in said["watchdog.shortcoming"]
 
 
-def test_a_device_that_cannot_be_stopped_is_told_before_somebody_stops_the_node(machine: Machine) -> None:
+def test_nowayout_is_logged_before_the_node_is_stopped(machine: Machine) -> None:
     place = machine.sysfs / "dev/char/0:0"
     place.mkdir(parents=True)
     (place / "nowayout").write_text("1\n")
@@ -137,7 +135,7 @@ def test_a_device_that_cannot_be_stopped_is_told_before_somebody_stops_the_node(
     assert "this machine reboots even after `heartbeat stop`" in said["watchdog.shortcoming"]
 
 
-def test_the_letter_that_lets_it_stop_is_the_last_thing_written(machine: Machine) -> None:
+def test_magic_close_character_is_written_last(machine: Machine) -> None:
     armed, _ = machine.arm(Driver())
     armed.feed()
     armed.disarm()
@@ -146,7 +144,7 @@ def test_the_letter_that_lets_it_stop_is_the_last_thing_written(machine: Machine
         armed.feed()
 
 
-def test_a_device_that_is_not_there_is_told_with_what_follows(machine: Machine) -> None:
+def test_missing_device_is_logged_with_the_consequence(machine: Machine) -> None:
     machine.device.unlink()
     armed, (note,) = arm(str(machine.device), Milliseconds(1000), Milliseconds(0))
     assert armed is None

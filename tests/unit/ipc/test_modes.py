@@ -1,4 +1,4 @@
-"""What is made has the mode that was meant, whatever the umask of whoever calls."""
+"""Files and directories get the requested mode, regardless of the umask."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def mode(path: Path) -> int:
 
 
 @pytest.mark.usefixtures("_umask")
-def test_a_directory_and_those_above_it_have_the_mode_that_was_asked_for(tmp_path: Path) -> None:
+def test_directory_and_parents_get_the_requested_mode(tmp_path: Path) -> None:
     make_directory(tmp_path / "a/b/c", 0o755)
     assert [mode(tmp_path / each) for each in ("a", "a/b", "a/b/c")] == [0o755] * 3
     make_directory(tmp_path / "a/b", 0o700)
@@ -32,7 +32,7 @@ def test_a_directory_and_those_above_it_have_the_mode_that_was_asked_for(tmp_pat
         assert mode(tmp_path / "file") == 0o600
 
 
-def test_what_is_no_directory_is_told(tmp_path: Path) -> None:
+def test_path_that_is_not_a_directory_is_reported(tmp_path: Path) -> None:
     (tmp_path / "a").touch()
     with pytest.raises(FileExistsError):
         make_directory(tmp_path / "a", 0o700)
@@ -42,7 +42,7 @@ def test_what_is_no_directory_is_told(tmp_path: Path) -> None:
         make_directory("/proc/nowhere/a", 0o700)
 
 
-def test_only_what_is_too_open_is_closed_and_a_link_is_left(tmp_path: Path) -> None:
+def test_only_excess_permissions_are_removed_and_symlinks_are_skipped(tmp_path: Path) -> None:
     path, link = tmp_path / "a", tmp_path / "link"
     path.touch()
     link.symlink_to(path)

@@ -1,4 +1,4 @@
-"""A note is one line whatever its fields hold, and can be taken apart again."""
+"""A log record is one parseable line, whatever its fields contain."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from manage.history.log_entry import read_entry
         ("bob\nnode1 crmd[7] error: forged", "bob\\nnode1 crmd[7] error: forged"),
     ],
 )
-def test_what_a_user_chose_stays_in_its_field(given: str, read: str) -> None:
+def test_user_input_cannot_escape_its_field(given: str, read: str) -> None:
     line = f"2026/12/20_10:00:00 node1 crmd[1] {render(Note('notice', 'cib.changed', 'changed', {'user': given}))}"
     assert "\n" not in line
     entry = read_entry(0.0, "node1", line)

@@ -1,4 +1,4 @@
-"""Modules that are loaded on demand are those that the checkers see, and short commands load few."""
+"""Lazy imports match the imports that static checkers see, and keep short commands from loading many modules."""
 
 import ast
 import subprocess
@@ -31,7 +31,7 @@ def test_a_module_is_loaded_by_the_first_call(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("path", USERS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_what_runs_is_what_was_checked(path):
+def test_lazy_imports_match_the_type_checked_imports(path):
     tree = ast.parse(path.read_bytes())
     [both] = [each for each in tree.body if isinstance(each, ast.If) and each.orelse]
     checked = {
@@ -53,7 +53,7 @@ def test_what_runs_is_what_was_checked(path):
         ("configure show", "manage.status.reader pengine.unpack cib.checks"),
     ],
 )
-def test_looking_loads_nothing_that_changing_or_other_machines_need(tmp_path, line, needless):
+def test_read_only_commands_load_no_modules_for_writes_or_remote_access(tmp_path, line, needless):
     (tmp_path / "cib.xml").write_text(cluster(10, 3))
     program = (
         f"import sys; sys.path.insert(0, {str(ROOT)!r}); from crmsh.shell.crm import main;"

@@ -1,4 +1,4 @@
-"""What is left to a process of root's that goes on as somebody else."""
+"""Dropping root privileges to run as another user."""
 
 import os
 import subprocess
@@ -20,7 +20,7 @@ except PermissionError:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
-def test_another_user_has_his_groups_no_capabilities_and_no_way_back() -> None:
+def test_process_gets_the_users_groups_and_cannot_regain_privileges() -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM], cwd=ROOT, capture_output=True, text=True, check=True)
     status = {name: rest.split() for name, _, rest in (line.partition(":") for line in done.stdout.splitlines())}
     assert status["Uid"] == ["12345"] * 4

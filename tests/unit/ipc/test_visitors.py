@@ -1,4 +1,4 @@
-"""Those who may only ask can't keep a daemon from its work."""
+"""Unprivileged clients cannot exhaust a daemon's resources."""
 
 import asyncio
 from collections.abc import Iterator
@@ -29,7 +29,7 @@ def visits(uid: int, count: int) -> Iterator[unix_sockets.Connection]:
     return (cast(unix_sockets.Connection, Visit(uid)) for _ in range(count))
 
 
-def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_come_in() -> None:
+def test_user_over_the_limit_is_rejected_and_logged_without_blocking_others() -> None:
     async def body() -> None:
         notes: list[Note] = []
         room = UnprivilegedClients(notes.append)
@@ -45,7 +45,7 @@ def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_com
     asyncio.run(body())
 
 
-def test_many_users_together_have_a_bound_too() -> None:
+def test_total_connections_are_limited() -> None:
     async def body() -> None:
         room = UnprivilegedClients(lambda _: None)
         for uid in range(ALL_MAX // EACH_MAX):
@@ -56,7 +56,7 @@ def test_many_users_together_have_a_bound_too() -> None:
 
 
 @pytest.mark.parametrize(("length", "taken"), [(QUESTION_BYTES_MAX, True), (QUESTION_BYTES_MAX + 1, False)])
-def test_a_question_may_be_so_long_and_no_longer(tmp_path: Path, length: int, taken: bool) -> None:
+def test_request_size_is_limited(tmp_path: Path, length: int, taken: bool) -> None:
     async def body() -> bytes | None:
         got: asyncio.Future[bytes | None] = asyncio.get_running_loop().create_future()
 

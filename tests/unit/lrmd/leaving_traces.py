@@ -1,4 +1,4 @@
-"""An agent for the worker's tests: says which process it is in, and leaves there what its action names."""
+"""A test agent that reports its process ID and leaks the kind of process state that its action names."""
 
 import os
 import signal

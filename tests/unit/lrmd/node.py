@@ -1,4 +1,4 @@
-"""A node for the executor's tests: virtual time, agents that end when the test says so, a run directory in memory."""
+"""A simulated node for executor tests, with a fake clock, test-controlled agents and an in-memory run directory."""
 
 from dataclasses import dataclass, field
 

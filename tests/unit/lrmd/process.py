@@ -1,4 +1,4 @@
-"""A real executor process with its own directories, a stand-in for its supervisor, and a controller to talk to it."""
+"""A real executor process with temporary directories, a fake supervisor and a test controller."""
 
 import asyncio
 import os

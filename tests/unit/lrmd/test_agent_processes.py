@@ -1,4 +1,4 @@
-"""The worker with real processes: which of our agents' calls share one, and that other programs get what is theirs."""
+"""Process reuse and isolation for Python agents, and the environment of external agents."""
 
 import asyncio
 import os
@@ -63,7 +63,7 @@ def _with_worker(body: Callable[[Worker], Awaitable[None]]) -> None:
     asyncio.run(run())
 
 
-def test_calls_that_leave_nothing_share_a_process_and_nothing_else() -> None:
+def test_clean_calls_share_a_process_but_no_state() -> None:
     async def body(worker: Worker) -> None:
         first = await worker.call("nothing", WORD="one")
         for _ in range(5):
@@ -78,7 +78,7 @@ def test_calls_that_leave_nothing_share_a_process_and_nothing_else() -> None:
 @pytest.mark.parametrize(
     "left", ["a daemon", "a process that has ended", "a thread", "an open file", "another directory"]
 )
-def test_a_process_in_which_something_is_left_takes_no_other_call(left: str) -> None:
+def test_process_with_leaked_state_is_not_reused(left: str) -> None:
     async def body(worker: Worker) -> None:
         before = await worker.call("nothing")
         assert await worker.call(left) == before
@@ -87,7 +87,7 @@ def test_a_process_in_which_something_is_left_takes_no_other_call(left: str) -> 
     _with_worker(body)
 
 
-def test_a_signal_that_was_sent_for_one_call_never_meets_the_next() -> None:
+def test_signal_for_one_call_does_not_reach_the_next() -> None:
     async def body(worker: Worker) -> None:
         first = await worker.run(Launch(("agent", "nothing"), {}, MODULE))
         second = await worker.call("nothing")
@@ -102,7 +102,7 @@ def test_a_signal_that_was_sent_for_one_call_never_meets_the_next() -> None:
     _with_worker(body)
 
 
-def test_a_handler_of_one_call_is_not_there_in_the_next() -> None:
+def test_signal_handler_does_not_leak_into_the_next_call() -> None:
     async def body(worker: Worker) -> None:
         before = await worker.call("a handler")
         assert await worker.call("nothing") == before
@@ -122,7 +122,7 @@ def test_a_handler_of_one_call_is_not_there_in_the_next() -> None:
         ("+ echo ocf-exit-reason:traced\n{more}", ""),
     ],
 )
-def test_an_exit_reason_is_known_however_much_is_said_after_it(tmp_path: Path, said: str, reason: str) -> None:
+def test_exit_reason_survives_any_amount_of_later_output(tmp_path: Path, said: str, reason: str) -> None:
     (tmp_path / "said").write_text(said.format(more="more words\n" * 20_000))
     told = script(tmp_path / "agent", f"cat {tmp_path}/said >&2")
 

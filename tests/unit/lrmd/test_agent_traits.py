@@ -1,4 +1,4 @@
-"""What meta-data says of a reload: which parameters need a restart, which are secret, and what the action is called."""
+"""Reading reloadable parameters, private parameters and the reload action from agent metadata, and caching them."""
 
 import os
 import subprocess
@@ -29,18 +29,18 @@ PARAMETERS = (
 )
 
 
-def test_an_agent_of_ocf_1_1_reloads_what_it_marks_as_reloadable() -> None:
+def test_ocf_1_1_agent_reloads_parameters_marked_reloadable() -> None:
     told = describe(metadata("1.1", PARAMETERS, "start", "reload", "reload-agent"))
     assert told == ParsedMetadata(AgentTraits(("user", "passwd", "mode", "config"), ("passwd",)), "reload-agent")
 
 
-def test_an_agent_of_ocf_1_0_with_a_reload_takes_over_everything_that_is_not_unique() -> None:
+def test_ocf_1_0_agent_reloads_all_non_unique_parameters() -> None:
     told = describe(metadata("1.0", PARAMETERS, "start", "reload"))
     assert told == ParsedMetadata(AgentTraits(("config",), ("passwd",)), "reload")
 
 
 @pytest.mark.parametrize(("version", "actions"), [("1.0", ("start",)), ("1.1", ("start", "reload"))])
-def test_without_the_action_of_its_version_an_agent_can_not_reload(version: str, actions: tuple[str, ...]) -> None:
+def test_reload_requires_the_action_for_the_agents_ocf_version(version: str, actions: tuple[str, ...]) -> None:
     told = describe(metadata(version, PARAMETERS, *actions))
     assert (told.traits.restart_parameters, told.reload) == (None, "")
 
@@ -56,12 +56,12 @@ def test_the_usual_names_are_secrets_where_nothing_is_marked_as_private() -> Non
 
 
 @pytest.mark.parametrize("version", ["", "one", "1", "1.0.9", "1.."])
-def test_a_version_that_is_none_counts_as_the_oldest(version: str) -> None:
+def test_invalid_ocf_version_is_treated_as_the_oldest(version: str) -> None:
     assert describe(metadata(version, PARAMETERS, "reload")).reload == "reload"
 
 
 @pytest.mark.parametrize("text", ["", "usage: Agent {start|stop}", "<resource-agent>", "<other/>"])
-def test_what_is_no_meta_data_is_refused(text: str) -> None:
+def test_invalid_metadata_is_rejected(text: str) -> None:
     with pytest.raises(InvalidMetadata):
         describe(text)
 
@@ -74,7 +74,7 @@ def test_what_is_no_meta_data_is_refused(text: str) -> None:
         ("heartbeat/IPaddr2", None, ()),
     ],
 )
-def test_agents_of_the_distribution_are_understood(
+def test_metadata_of_distribution_agents_is_parsed(
     name: str, restart: tuple[str, ...] | None, private: tuple[str, ...]
 ) -> None:
     agent = Path("/usr/lib/ocf/resource.d") / name
@@ -105,7 +105,7 @@ class Cached:
         self.cache.ended(self.runs[-1], code, text)
 
 
-def test_an_agent_is_asked_once_and_again_when_its_file_is_another(tmp_path: Path) -> None:
+def test_metadata_is_cached_until_the_agent_file_changes(tmp_path: Path) -> None:
     world = Cached(tmp_path / "Agent")
     world.learn()
     assert world.learn() == 0
@@ -120,7 +120,7 @@ def test_an_agent_is_asked_once_and_again_when_its_file_is_another(tmp_path: Pat
     assert world.cache.traits(AGENT) == AgentTraits(("config",), ("passwd",))
 
 
-def test_who_waits_is_told_when_the_meta_data_came_and_when_it_will_not_come(tmp_path: Path) -> None:
+def test_waiters_are_notified_of_success_and_failure(tmp_path: Path) -> None:
     world = Cached(tmp_path / "Agent")
     told: list[str] = []
     assert not world.cache.when_fetched(AGENT, lambda: told.append("too early"))
@@ -131,7 +131,7 @@ def test_who_waits_is_told_when_the_meta_data_came_and_when_it_will_not_come(tmp
     assert world.cache.traits(AGENT) is None
 
 
-def test_an_agent_without_meta_data_is_asked_again_but_not_waited_for_until_it_has_answered(tmp_path: Path) -> None:
+def test_failed_metadata_query_is_retried_without_blocking(tmp_path: Path) -> None:
     world = Cached(tmp_path / "Agent")
     world.learn()
     world.answer("", 1)
@@ -144,7 +144,7 @@ def test_an_agent_without_meta_data_is_asked_again_but_not_waited_for_until_it_h
     assert world.cache.when_fetched(AGENT, lambda: None)
 
 
-def test_what_is_wrong_with_an_agent_is_said_once(tmp_path: Path) -> None:
+def test_metadata_error_is_logged_once(tmp_path: Path) -> None:
     world = Cached(tmp_path / "Agent")
     for _ in range(3):
         world.learn()

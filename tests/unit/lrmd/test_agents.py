@@ -60,7 +60,7 @@ def test_an_installed_agent_wins_over_a_shipped_one_of_the_same_name(tmp_path: P
     assert launch(agents.prepare(operation("ocf:pacekeeper:IPaddr2"))).module == "ocf.IPaddr2"
 
 
-def test_a_shipped_agent_stands_in_where_nothing_is_installed(tmp_path: Path) -> None:
+def test_shipped_agent_is_the_fallback(tmp_path: Path) -> None:
     found = launch(finder(tmp_path).prepare(operation("ocf:heartbeat:IPaddr2", "monitor")))
     assert (found.module, found.argv) == ("ocf.IPaddr2", ("IPaddr2", "monitor"))
 
@@ -93,9 +93,7 @@ def test_shipped_agents_can_be_preferred(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_an_agent_that_is_not_there_is_named_with_the_places(
-    tmp_path: Path, agent: str, code: OcfExit, text: str
-) -> None:
+def test_missing_agent_error_lists_the_search_paths(tmp_path: Path, agent: str, code: OcfExit, text: str) -> None:
     agents = finder(tmp_path)
     (tmp_path / "ocf/resource.d/test/Plain").write_text("", encoding="utf-8")
     with pytest.raises(AgentNotFound) as caught:
@@ -105,7 +103,7 @@ def test_an_agent_that_is_not_there_is_named_with_the_places(
     assert (caught.value.status is OperationStatus.NOT_INSTALLED) == (code is OcfExit.NOT_INSTALLED)
 
 
-def test_a_version_1_script_of_the_configuration_wins_over_an_init_script(tmp_path: Path) -> None:
+def test_resource_d_script_takes_precedence_over_an_init_script(tmp_path: Path) -> None:
     agents = finder(tmp_path)
     init = script(tmp_path / "init.d/web", "")
     assert launch(agents.prepare(operation("heartbeat:web"))).argv == (str(init), "start")
@@ -132,7 +130,7 @@ def test_a_fence_device_starts_by_its_monitor_and_stops_without_a_process(tmp_pa
     assert agents.prepare(operation("stonith:fence_lab", "monitor")) == ImmediateResult(OcfExit.OK)
 
 
-def test_the_device_for_the_nodes_own_watchdogs_is_there_without_a_package_and_switches_nothing(tmp_path: Path) -> None:
+def test_fence_watchdog_is_built_in_and_performs_no_power_action(tmp_path: Path) -> None:
     agents = finder(tmp_path)
     assert "fence_watchdog" in [name.type for name in agents.find("stonith", "")]
     assert agents.prepare(operation("stonith:fence_watchdog", "start")) == ImmediateResult(OcfExit.OK)
@@ -144,7 +142,7 @@ def test_the_device_for_the_nodes_own_watchdogs_is_there_without_a_package_and_s
     assert parse_metadata(described.output).actions == ("monitor", "metadata")
 
 
-def test_the_list_of_agents_is_sorted_and_can_be_narrowed(tmp_path: Path) -> None:
+def test_agent_list_is_sorted_and_can_be_filtered(tmp_path: Path) -> None:
     agents = finder(tmp_path)
     script(tmp_path / "ocf/resource.d/test/Zeta", "")
     script(tmp_path / "ocf/resource.d/test/Alpha", "")
@@ -191,7 +189,7 @@ def test_the_list_of_agents_is_sorted_and_can_be_narrowed(tmp_path: Path) -> Non
         ("stonith", "monitor", 2, "", OcfExit.GENERIC),
     ],
 )
-def test_codes_of_the_other_classes_become_those_of_ocf(
+def test_exit_codes_of_other_classes_map_to_ocf(
     standard: str, action: str, code: int, output: str, expected: OcfExit
 ) -> None:
     assert to_ocf(standard, action, code, output) == expected
@@ -228,7 +226,7 @@ def test_the_ocf_environment_is_complete() -> None:
     }
 
 
-def test_agents_are_told_the_feature_set_of_our_cib() -> None:
+def test_agents_receive_the_cib_feature_set() -> None:
     what = Operation("r", AgentName("ocf", "heartbeat", "Dummy"), "start", 0, 20_000, {})
     assert ocf_environment(what)["OCF_RESKEY_crm_feature_set"] == FEATURE_SET
 
@@ -252,12 +250,12 @@ def test_python_and_the_loader_leave_nothing_in_the_agents_environment(tmp_path:
     assert not {"PYTHONPATH", "PYTHONUNBUFFERED", "LD_PRELOAD", "VIRTUAL_ENV"} & environment.keys()
 
 
-def test_agents_keep_their_state_where_they_always_did_unless_the_run_directory_was_moved(tmp_path: Path) -> None:
+def test_agent_state_directory_is_standard_unless_the_run_directory_is_moved(tmp_path: Path) -> None:
     usual = NodeDirectories.from_environment({})
     assert "HA_RSCTMP" not in base_environment({}, usual, tmp_path)
 
 
-def test_the_commands_directory_holds_our_commands_and_loses_those_of_yesterday(tmp_path: Path) -> None:
+def test_commands_directory_is_populated_and_stale_entries_are_removed(tmp_path: Path) -> None:
     for name in ("crm", "crm_mon"):
         script(tmp_path / name, "")
     directory = tmp_path / "run" / "commands"
@@ -267,12 +265,12 @@ def test_the_commands_directory_holds_our_commands_and_loses_those_of_yesterday(
     assert (directory / "crm_mon").readlink() == tmp_path / "crm_mon"
 
 
-def test_positional_arguments_go_on_behind_a_gap() -> None:
+def test_positional_arguments_continue_after_a_gap() -> None:
     assert positional_arguments({"3": "c", "10": "j", "1": "a", "5": "e", "x": "y"}) == ["a", "c", "e", "j"]
     assert positional_arguments({"2": "b", "0": "z", "01": "z", "²": "z"}) == ["b"]
 
 
-def test_a_fence_agent_is_not_given_what_belongs_to_the_cluster() -> None:
+def test_fence_agent_does_not_receive_cluster_parameters() -> None:
     parameters = {
         "port": "n2",
         "pcmk_host_map": "n2:2",
@@ -283,7 +281,7 @@ def test_a_fence_agent_is_not_given_what_belongs_to_the_cluster() -> None:
     assert device_input("off", parameters) == b"action=off\nport=n2\npasswd=a b\n"
 
 
-def test_the_last_exit_reason_counts() -> None:
+def test_last_exit_reason_wins() -> None:
     assert exit_reason("noise\nocf-exit-reason:first\nocf-exit-reason: second \nmore") == "second"
     assert exit_reason("nothing of that kind") == ""
 
@@ -303,7 +301,7 @@ def test_a_script_without_a_header_is_described_by_its_name() -> None:
     assert '<shortdesc lang="en">httpd</shortdesc>' in metadata("httpd", "#!/bin/sh\n", "heartbeat")
 
 
-def test_values_that_are_kept_in_files_of_the_node_reach_the_agent(tmp_path: Path) -> None:
+def test_secrets_from_local_files_reach_the_agent(tmp_path: Path) -> None:
     found = finder(tmp_path)
     secret = secret_path(
         NodeDirectories(*[tmp_path / name for name in ("config", "state", "run", "log")]), "r", "passwd"
@@ -321,7 +319,7 @@ def test_values_that_are_kept_in_files_of_the_node_reach_the_agent(tmp_path: Pat
 
 
 @pytest.mark.parametrize("name", ["../../x", "", ".."])
-def test_a_secret_is_never_looked_for_outside_of_its_directory(tmp_path: Path, name: str) -> None:
+def test_secret_lookup_cannot_escape_its_directory(tmp_path: Path, name: str) -> None:
     directories = directories_below(tmp_path)
     for resource, parameter in (("r", name), (name, "passwd")):
         with pytest.raises(NoSecret):
@@ -334,7 +332,7 @@ def test_a_secret_is_never_looked_for_outside_of_its_directory(tmp_path: Path, n
     ["ocf:heartbeat:{}", "ocf:{}:Dummy", "lsb:{}", "heartbeat:{}", "systemd:{}", "service:{}", "stonith:fence_{}",
      "stonith:{}", "stonith:external/{}"],
 )  # fmt: skip
-def test_a_name_that_no_file_can_have_is_that_of_no_agent(tmp_path: Path, agent: str, length: int) -> None:
+def test_invalid_file_name_matches_no_agent(tmp_path: Path, agent: str, length: int) -> None:
     agents = finder(tmp_path)
     for name in ("ocf/resource.d/heartbeat", "fence"):
         (tmp_path / name).mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""A resource is stopped, demoted and asked with what it was started with, whatever the configuration says by now."""
+"""A resource is stopped, demoted and probed with its start parameters, even if the configuration has changed."""
 
 import msgspec
 
@@ -24,7 +24,7 @@ def started(**fields: object) -> Node:
     return node
 
 
-def test_a_stop_after_a_change_gets_the_parameters_of_the_start_and_is_reported_as_ordered() -> None:
+def test_stop_uses_start_parameters_and_is_reported_as_requested() -> None:
     node = started()
     node.order(operation("vip", "stop", parameters=NEW, timeout_ms=90_000))
     (what,) = node.running.values()
@@ -36,14 +36,14 @@ def test_a_stop_after_a_change_gets_the_parameters_of_the_start_and_is_reported_
     assert running(node) == ("stop", NEW)
 
 
-def test_the_log_says_what_was_changed_but_no_values() -> None:
+def test_log_names_changed_parameters_without_values() -> None:
     node = started()
     node.order(operation("vip", "stop", parameters=NEW, agent=OTHER))
     (note,) = [each for each in node.effects if isinstance(each, Note) and each.event == "operation.as_started"]
     assert note.text == "Stopping vip with the parameters from its start. Changed since then: agent, ip"
 
 
-def test_what_belongs_to_the_operation_is_todays() -> None:
+def test_operation_settings_come_from_the_current_request() -> None:
     """`crm resource trace vip stop` is wanted of the next stop, and not of what runs."""
     node = started()
     node.order(operation("vip", "stop", parameters={**NEW, "trace_ra": "1"}))
@@ -58,7 +58,7 @@ def test_the_log_names_the_agent_that_failed() -> None:
     assert texts == ["vip: stop failed (1); ocf:heartbeat:Dummy said: no such device"]
 
 
-def test_a_resource_that_left_the_configuration_is_stopped_as_the_instance_that_it_was() -> None:
+def test_orphan_is_stopped_as_its_original_instance() -> None:
     instance = {"CRM_meta_clone": "1", "CRM_meta_clone_max": "3", "CRM_meta_timeout": "20000"}
     node = started(meta=instance)
     node.order(operation("vip", "stop", meta={"CRM_meta_timeout": "5000"}))
@@ -67,14 +67,14 @@ def test_a_resource_that_left_the_configuration_is_stopped_as_the_instance_that_
     assert what.meta == {"CRM_meta_clone": "1", "CRM_meta_clone_max": "3", "CRM_meta_timeout": "5000"}
 
 
-def test_a_changed_agent_does_not_stop_what_another_one_started() -> None:
+def test_stop_uses_the_original_agent() -> None:
     node = started()
     node.order(operation("vip", "stop", parameters=NEW, agent=OTHER))
     (what,) = node.running.values()
     assert (what.agent, what.parameters) == (DUMMY, OLD)
 
 
-def test_demote_and_notify_speak_to_what_runs_and_promote_and_monitors_get_what_is_ordered() -> None:
+def test_demote_and_notify_use_start_parameters_but_promote_and_monitor_do_not() -> None:
     node = started()
     for action, expected in (("demote", OLD), ("notify", OLD), ("promote", NEW)):
         node.order(operation("vip", action, parameters=NEW))
@@ -84,7 +84,7 @@ def test_demote_and_notify_speak_to_what_runs_and_promote_and_monitors_get_what_
     assert running(node) == ("monitor", NEW)
 
 
-def test_a_reload_that_succeeds_is_what_it_runs_with_from_then_on() -> None:
+def test_successful_reload_replaces_the_start_parameters() -> None:
     node = started()
     node.run(operation("vip", "reload-agent", parameters=NEW), 1)
     node.order(operation("vip", "stop", parameters=NEW))
@@ -102,14 +102,14 @@ def test_a_failed_start_is_undone_with_its_own_parameters() -> None:
     assert running(node) == ("stop", OLD)
 
 
-def test_what_a_probe_found_is_stopped_with_the_probes_parameters() -> None:
+def test_resource_found_by_a_probe_is_stopped_with_the_probe_parameters() -> None:
     node = Node.ready()
     node.run(operation("vip", "monitor", parameters=OLD), 0)
     node.order(operation("vip", "stop", parameters=NEW))
     assert running(node) == ("stop", OLD)
 
 
-def test_a_successor_stops_with_them_too_and_so_does_a_stop_that_nobody_orders() -> None:
+def test_restarted_executor_and_self_stop_use_start_parameters() -> None:
     old = started()
     old.order(operation("vip", "monitor", 10_000, parameters=NEW))
     old.end("vip")
@@ -123,7 +123,7 @@ def test_a_successor_stops_with_them_too_and_so_does_a_stop_that_nobody_orders()
     assert running(alone) == ("stop", OLD)
 
 
-def test_a_record_that_does_not_say_it_is_read_by_its_history() -> None:
+def test_record_without_start_parameters_falls_back_to_its_history() -> None:
     """Executors that did not keep it are replaced while resources run."""
     old = started()
     old.run(operation("vip", "monitor", 10_000, parameters=NEW))
@@ -143,7 +143,7 @@ def test_a_record_that_does_not_say_it_is_read_by_its_history() -> None:
 # probes
 
 
-def test_a_probe_asks_for_what_was_started_and_tells_so_when_it_still_runs() -> None:
+def test_probe_reports_a_resource_running_with_its_start_parameters() -> None:
     """The digest in the history is made from this: it has to show that the configuration is another one."""
     node = started()
     node.order(operation("vip", "monitor", parameters={**NEW, "OCF_CHECK_LEVEL": "10"}))
@@ -155,7 +155,7 @@ def test_a_probe_asks_for_what_was_started_and_tells_so_when_it_still_runs() -> 
     assert running(node) == ("stop", OLD)
 
 
-def test_where_that_does_not_run_the_probe_goes_on_with_what_is_ordered() -> None:
+def test_probe_tries_requested_parameters_if_the_old_instance_is_stopped() -> None:
     node = started()
     request = node.order(operation("vip", "monitor", parameters=NEW, timeout_ms=10_000))
     node.advance(node.now + 3_000)
@@ -170,7 +170,7 @@ def test_where_that_does_not_run_the_probe_goes_on_with_what_is_ordered() -> Non
     assert running(node) == ("stop", NEW)
 
 
-def test_both_looks_of_a_probe_share_its_time() -> None:
+def test_both_probe_executions_share_one_timeout() -> None:
     node = started()
     node.order(operation("vip", "monitor", parameters=NEW, timeout_ms=10_000))
     node.advance(node.now + 3_000)
@@ -194,14 +194,14 @@ def test_a_corrected_parameter_is_tried_where_the_old_one_never_worked() -> None
         assert node.executor.active_order == ()
 
 
-def test_what_ran_and_is_broken_now_is_not_taken_for_stopped_after_a_change() -> None:
+def test_failed_resource_is_not_reported_as_stopped_after_a_change() -> None:
     node = started()
     node.run(operation("vip", "monitor", parameters=NEW), 1)
     assert node.running == {}
     assert (node.told()[-1], node.finished()[-1].operation.parameters) == ("vip monitor DONE 1", OLD)
 
 
-def test_a_probe_of_what_is_as_it_was_needs_one_execution() -> None:
+def test_probe_with_unchanged_parameters_runs_once() -> None:
     node = started()
     node.run(operation("vip", "monitor", parameters=OLD), 7)
     assert node.running == {}
@@ -209,7 +209,7 @@ def test_a_probe_of_what_is_as_it_was_needs_one_execution() -> None:
     assert node.executor.active_order == ()
 
 
-def test_a_parameter_of_the_start_alone_is_no_change_for_a_probe() -> None:
+def test_probe_ignores_parameters_specific_to_the_start_operation() -> None:
     node = Node.ready()
     node.run(operation("vip", "start", parameters={**OLD, "only_at_start": "1"}))
     node.run(operation("vip", "monitor", parameters=OLD), 0)
@@ -234,14 +234,14 @@ def failed_and_cleaned_up() -> Node:
     return node
 
 
-def test_a_failed_stop_is_repeated_with_the_same_until_it_is_cleaned_up() -> None:
+def test_failed_stop_reuses_start_parameters_until_cleanup() -> None:
     node = started()
     node.run(operation("vip", "stop", parameters=NEW), 1)
     node.order(operation("vip", "stop", parameters=NEW))
     assert running(node) == ("stop", OLD)
 
 
-def test_after_the_cleanup_the_next_stop_tries_what_is_ordered_and_looks_whether_that_was_it() -> None:
+def test_stop_after_cleanup_tries_requested_parameters_and_verifies() -> None:
     node = failed_and_cleaned_up()
     node.order(operation("vip", "stop", parameters=NEW))
     assert running(node) == ("stop", NEW)
@@ -252,7 +252,7 @@ def test_after_the_cleanup_the_next_stop_tries_what_is_ordered_and_looks_whether
     assert node.executor.active_order == ()
 
 
-def test_what_still_runs_then_is_stopped_with_what_it_was_started_with() -> None:
+def test_resource_still_running_after_that_stop_is_stopped_with_start_parameters() -> None:
     node = failed_and_cleaned_up()
     node.order(operation("vip", "stop", parameters=NEW))
     node.end("vip", 0)
@@ -263,7 +263,7 @@ def test_what_still_runs_then_is_stopped_with_what_it_was_started_with() -> None
     assert node.executor.active_order == ("vip",)
 
 
-def test_old_parameters_with_which_the_agent_can_do_nothing_do_not_hold_the_stop_up() -> None:
+def test_unusable_start_parameters_do_not_block_the_stop() -> None:
     node = failed_and_cleaned_up()
     node.order(operation("vip", "stop", parameters=NEW))
     node.end("vip", 0)
@@ -272,13 +272,13 @@ def test_old_parameters_with_which_the_agent_can_do_nothing_do_not_hold_the_stop
     assert node.executor.active_order == ()
 
 
-def test_an_order_without_parameters_of_its_own_has_nothing_to_try() -> None:
+def test_request_without_parameters_has_no_alternative_to_try() -> None:
     node = failed_and_cleaned_up()
     node.order(operation("vip", "stop"))
     assert running(node) == ("stop", OLD)
 
 
-def test_a_fence_device_has_nothing_that_runs() -> None:
+def test_fence_device_does_not_use_start_parameters() -> None:
     device = AgentName("stonith", "", "fence_lab")
     node = Node.ready()
     node.run(operation("ipmi", "start", agent=device, parameters=OLD))

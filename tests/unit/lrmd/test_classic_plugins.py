@@ -1,4 +1,4 @@
-"""Plugins of the classic stack are run by its own command, as fence agents."""
+"""Legacy STONITH plugins run as fence agents through the `stonith` command."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def operation(kind: str, **parameters: str) -> Operation:
     return Operation("", AgentName("stonith", "", kind), "", 0, 1000, parameters)
 
 
-def test_they_are_found_by_their_files(plugins: ClassicPlugins) -> None:
+def test_plugins_are_discovered_by_their_files(plugins: ClassicPlugins) -> None:
     assert [str(each) for each in plugins.find()] == ["stonith:external/ipmi", "stonith:apcmaster"]
 
 
@@ -46,7 +46,7 @@ def test_they_are_found_by_their_files(plugins: ClassicPlugins) -> None:
         ("on", ["-T", "on", "outlet2"]),
     ],
 )
-def test_each_action_is_one_of_the_command_and_the_parameters_are_in_its_environment(
+def test_actions_map_to_command_options_and_parameters_to_the_environment(
     plugins: ClassicPlugins, action: str, words: list[str], tmp_path: Path
 ) -> None:
     given = {"passwd": "secret", "plug": "outlet2", "nodename": "n2", "pcmk_host_list": "n2", "a=b": "c"}
@@ -57,13 +57,13 @@ def test_each_action_is_one_of_the_command_and_the_parameters_are_in_its_environ
     assert not {"pcmk_host_list", "a=b"} & set(how.environment)
 
 
-def test_without_a_node_nothing_is_switched_and_what_it_can_t_do_is_said(plugins: ClassicPlugins) -> None:
+def test_missing_target_and_unsupported_actions_are_rejected(plugins: ClassicPlugins) -> None:
     assert plugins.prepare(operation("apcmaster"), "reboot") == ImmediateResult(OcfExit.ARGS)
     assert plugins.prepare(operation("apcmaster"), "validate-all") == ImmediateResult(OcfExit.UNIMPLEMENTED)
 
 
 @pytest.mark.parametrize("kind", ["external/ghost", "ghost", "rhcs", "external/../external/ipmi"])
-def test_one_that_is_not_there_is_named(plugins: ClassicPlugins, kind: str) -> None:
+def test_missing_plugin_is_named(plugins: ClassicPlugins, kind: str) -> None:
     with pytest.raises(AgentNotFound, match=kind):
         plugins.prepare(operation(kind), "monitor")
 
@@ -74,7 +74,7 @@ def test_without_the_command_the_package_is_named(tmp_path: Path) -> None:
 
 
 @INSTALLED
-def test_why_a_plugin_fails_is_its_last_word() -> None:
+def test_failure_reason_is_the_plugins_last_message() -> None:
     it = ClassicPlugins({"PATH": "/nowhere:/usr/sbin:/usr/bin:/sbin:/bin"}, [Path("/usr/sbin")], DIRECTORY)
     how = it.prepare(operation("external/libvirt", hostlist="n1"), "monitor")
     assert isinstance(how, Launch)
@@ -84,7 +84,7 @@ def test_why_a_plugin_fails_is_its_last_word() -> None:
 
 
 @INSTALLED
-def test_all_that_are_installed_describe_themselves_as_fence_agents() -> None:
+def test_all_installed_plugins_provide_fence_agent_metadata() -> None:
     kinds = [kind for kind in agent_types("stonith") if not kind.startswith("fence_")]
     listed = subprocess.run(["stonith", "-L"], capture_output=True, text=True, check=True).stdout.split()
     assert sorted(kinds) == sorted(listed)

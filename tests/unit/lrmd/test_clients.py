@@ -1,4 +1,4 @@
-"""Who counts as the controller on the executor's socket, and what others may ask."""
+"""Authentication of the controller on the executor's socket, and the permissions of other clients."""
 
 import asyncio
 from pathlib import Path
@@ -90,7 +90,7 @@ class Executor:
         asyncio.run(all_of_them())
 
 
-def test_a_controller_that_greets_again_is_the_same_controller(tmp_path: Path) -> None:
+def test_repeated_hello_keeps_the_same_controller(tmp_path: Path) -> None:
     executor = Executor(tmp_path)
     fence = RunOnce(1, AgentName("stonith", "", "fence_x"), "metadata", 1000)
     executor.serve(FakeConnection(Hello("crmd"), fence, Hello("crmd")))
@@ -98,9 +98,7 @@ def test_a_controller_that_greets_again_is_the_same_controller(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("who", [ClientCategory.MEMBER, ClientCategory.OTHER])
-def test_who_only_says_that_he_is_the_controller_is_refused_and_the_true_one_stays(
-    tmp_path: Path, who: ClientCategory
-) -> None:
+def test_impostor_is_rejected_and_the_controller_stays_connected(tmp_path: Path, who: ClientCategory) -> None:
     executor = Executor(tmp_path)
     stamp = OrderStamp(1, 1, "n1", 1)
     liar = FakeConnection(
@@ -123,7 +121,7 @@ def test_who_only_says_that_he_is_the_controller_is_refused_and_the_true_one_sta
     assert [note.fields for note in executor.notes] == [{"pid": 4711, "uid": 1001}]
 
 
-def test_an_agent_runs_with_the_rights_of_the_member_who_asks_and_with_ours_for_root(tmp_path: Path) -> None:
+def test_agent_runs_with_the_requesters_privileges(tmp_path: Path) -> None:
     executor = Executor(tmp_path)
     executor.serve(
         FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000), who=ClientCategory.MEMBER),
@@ -134,7 +132,7 @@ def test_an_agent_runs_with_the_rights_of_the_member_who_asks_and_with_ours_for_
     assert executor.killed == [run.run_id for run in executor.runs], "nobody waits for them any more"
 
 
-def test_a_value_in_a_file_of_roots_is_not_handed_to_the_agent_of_somebody_else(tmp_path: Path) -> None:
+def test_root_only_secret_is_not_passed_to_another_users_agent(tmp_path: Path) -> None:
     secret = tmp_path / "secrets" / "db" / "passwd"
     secret.parent.mkdir(parents=True)
     secret.write_text("hidden\n")
@@ -148,7 +146,7 @@ def test_a_value_in_a_file_of_roots_is_not_handed_to_the_agent_of_somebody_else(
     assert [run.launch.environment["OCF_RESKEY_passwd"] for run in executor.runs] == ["hidden"]
 
 
-def test_members_may_list_agents_and_others_may_not(tmp_path: Path) -> None:
+def test_only_group_members_may_list_agents(tmp_path: Path) -> None:
     executor = Executor(tmp_path)
     member, other = (
         FakeConnection(ListAgents(3, "ocf"), who=who) for who in (ClientCategory.MEMBER, ClientCategory.OTHER)
@@ -159,7 +157,7 @@ def test_members_may_list_agents_and_others_may_not(tmp_path: Path) -> None:
     assert isinstance(other.heard[0], Refused)
 
 
-def test_daemons_that_cannot_change_the_user_say_what_to_do(tmp_path: Path) -> None:
+def test_daemon_that_cannot_switch_user_suggests_an_alternative(tmp_path: Path) -> None:
     executor = Executor(tmp_path, may_change_user=False)
     member = FakeConnection(RunOnce(1, DUMMY, "validate-all", 1000), who=ClientCategory.MEMBER)
     executor.serve(member)
@@ -167,7 +165,7 @@ def test_daemons_that_cannot_change_the_user_say_what_to_do(tmp_path: Path) -> N
     assert cast(Refused, member.heard[0]).reason.endswith("Run the agent directly")
 
 
-def test_one_user_has_so_many_agents_run_at_the_same_time_and_no_more(tmp_path: Path) -> None:
+def test_concurrent_agents_per_user_are_limited(tmp_path: Path) -> None:
     executor = Executor(tmp_path)
     asked = [RunOnce(number, DUMMY, "meta-data", 1000) for number in range(OPEN_MAX + 2)]
     member = FakeConnection(*asked, who=ClientCategory.MEMBER)

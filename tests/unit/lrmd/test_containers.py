@@ -1,4 +1,4 @@
-"""What the executor's core does about resources that run in the container of a bundle."""
+"""The executor's handling of resources inside bundle containers."""
 
 from ipc.supervision import StopEverything
 from lrmd.events import ContainerDied, EndExecutor, RebootNode
@@ -16,7 +16,7 @@ def running() -> Node:
     return node
 
 
-def test_what_is_inside_is_forgotten_with_its_container() -> None:
+def test_inner_resources_are_cleared_when_the_container_stops() -> None:
     for action, exit_code in (("stop", 0), ("monitor", 7)):
         node = running()
         node.run(operation(BOX, action), exit_code)
@@ -27,7 +27,7 @@ def test_what_is_inside_is_forgotten_with_its_container() -> None:
         assert (inner.history, inner.recurring, inner.unknown) == ((), (), False)
 
 
-def test_nothing_is_forgotten_where_the_container_does_not_stop() -> None:
+def test_inner_resources_are_kept_if_the_container_fails_to_stop() -> None:
     node = running()
     node.run(operation(BOX, "stop"), 1)
     assert node.executor.active_order == (BOX, INNER)
@@ -51,7 +51,7 @@ def test_a_container_that_died_is_monitored_at_once() -> None:
     assert node.told()[-1] == f"{BOX} monitor DONE 7"
 
 
-def test_a_later_executor_stops_inside_first_and_lets_the_container_end_what_fails() -> None:
+def test_restarted_executor_stops_inner_resources_first_and_falls_back_to_the_container() -> None:
     node = Node.ready(running().directory)
     node.give(StopEverything("the node leaves"))
     assert [(each.resource, each.action, each.container) for each in node.running.values()] == [(INNER, "stop", BOX)]
@@ -61,7 +61,7 @@ def test_a_later_executor_stops_inside_first_and_lets_the_container_end_what_fai
     assert [each.code for each in node.effects if isinstance(each, EndExecutor)] == [0]
 
 
-def test_what_is_in_a_container_that_is_left_running_is_left_too() -> None:
+def test_inner_resources_are_left_running_with_their_container() -> None:
     node = running()
     node.give(StopEverything("the node leaves", leave=(BOX,)))
     assert node.begun == []

@@ -1,4 +1,4 @@
-"""The executor as a process: real agents, real signals, and what is left when it dies."""
+"""The executor process with real agents and signals, including recovery after it crashes."""
 
 import asyncio
 import os
@@ -62,7 +62,7 @@ async def appears(path: Path) -> str:
     return text()
 
 
-def test_a_shipped_agent_goes_through_its_life(tmp_path: Path) -> None:
+def test_lifecycle_of_a_shipped_agent(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             codes = [(await node.run(DUMMY, action)).exit_code for action in ("monitor", "start", "monitor", "stop")]
@@ -120,7 +120,7 @@ def test_the_end_of_the_output_is_kept_and_the_exit_reason_is_read(tmp_path: Pat
     run(body())
 
 
-def test_what_an_agent_only_logged_is_the_reason_of_its_failure(tmp_path: Path) -> None:
+def test_logged_agent_error_becomes_the_exit_reason(tmp_path: Path) -> None:
     async def body() -> None:
         log = tmp_path / "ha-log"
         async with ExecutorProcess.running(tmp_path, environ={"HA_LOGFILE": str(log)}) as node:
@@ -160,7 +160,7 @@ def test_an_agent_sees_the_ocf_environment_and_nothing_of_our_interpreter(tmp_pa
     run(body())
 
 
-def test_scripts_of_the_lsb_and_of_version_1_run_with_their_own_words(tmp_path: Path) -> None:
+def test_lsb_and_heartbeat_scripts_use_their_own_calling_conventions(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             script(tmp_path / "init.d/web", '[ "$1" = status ] && exit 3\nexit 0')
@@ -191,7 +191,7 @@ def test_a_fence_agent_gets_its_options_on_standard_input(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("action", ["metadata", "list"])
-def test_the_long_answers_of_a_fence_agent_come_whole(action: str, tmp_path: Path) -> None:
+def test_long_fence_agent_output_is_not_truncated(action: str, tmp_path: Path) -> None:
     """The fencer reads them: a hypervisor lists more nodes than fit into 4096 bytes."""
 
     async def body() -> None:
@@ -218,7 +218,7 @@ def test_an_agent_that_is_missing_or_broken_is_named_with_the_reason(tmp_path: P
     run(body())
 
 
-def test_killed_in_the_middle_its_successor_waits_for_what_runs_and_keeps_the_monitors(tmp_path: Path) -> None:
+def test_restarted_executor_awaits_running_agents_and_keeps_monitors(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             log = tmp_path / "agent.log"
@@ -255,7 +255,7 @@ def test_killed_in_the_middle_its_successor_waits_for_what_runs_and_keeps_the_mo
     run(body())
 
 
-def test_an_agent_goes_on_printing_after_the_executor_died(tmp_path: Path) -> None:
+def test_agent_can_still_write_output_after_the_executor_dies(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             log = tmp_path / "agent.log"
@@ -271,7 +271,7 @@ def test_an_agent_goes_on_printing_after_the_executor_died(tmp_path: Path) -> No
     run(body())
 
 
-def test_a_worker_that_dies_is_replaced_and_what_it_watched_is_unknown(tmp_path: Path) -> None:
+def test_dead_worker_is_replaced_and_its_results_are_unknown(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             log = tmp_path / "agent.log"
@@ -326,7 +326,7 @@ def test_a_script_without_a_status_counts_as_running_where_it_was_started(tmp_pa
     run(body())
 
 
-def test_an_agent_may_exit_with_any_code_and_say_anything(tmp_path: Path) -> None:
+def test_arbitrary_exit_codes_and_output_are_handled(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             noise = "head -c 300000 /dev/urandom >&2; printf '\\nocf-exit-reason:\\033[2J\\000\\377 bad\\n' >&2"
@@ -341,7 +341,7 @@ def test_an_agent_may_exit_with_any_code_and_say_anything(tmp_path: Path) -> Non
     run(body())
 
 
-def test_what_was_probed_and_started_is_stopped_by_its_own_agent_after_a_change_of_class(tmp_path: Path) -> None:
+def test_resource_is_stopped_by_its_original_agent_after_a_class_change(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             said = tmp_path / "said"
@@ -376,7 +376,7 @@ def test_without_supervisor_and_controller_everything_is_stopped_and_the_lock_is
     run(body())
 
 
-def test_asked_to_leave_it_stops_what_is_left_and_ends(tmp_path: Path) -> None:
+def test_leave_request_stops_remaining_resources_and_exits(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             await node.run(DUMMY, "start")
@@ -388,7 +388,7 @@ def test_asked_to_leave_it_stops_what_is_left_and_ends(tmp_path: Path) -> None:
     run(body())
 
 
-def test_asked_to_leave_some_it_ends_without_them_and_its_successor_knows_them(tmp_path: Path) -> None:
+def test_resources_left_running_are_known_to_the_next_executor(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             for name in ("kept", "other"):
@@ -408,7 +408,7 @@ def test_asked_to_leave_some_it_ends_without_them_and_its_successor_knows_them(t
     run(body())
 
 
-def test_ended_by_a_signal_it_leaves_the_resources_running(tmp_path: Path) -> None:
+def test_termination_signal_leaves_resources_running(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             await node.run(DUMMY, "start")
@@ -419,7 +419,7 @@ def test_ended_by_a_signal_it_leaves_the_resources_running(tmp_path: Path) -> No
     run(body())
 
 
-def test_ended_by_a_signal_it_does_not_disturb_an_agent_that_runs(tmp_path: Path) -> None:
+def test_termination_signal_does_not_interrupt_a_running_agent(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             log = tmp_path / "agent.log"
@@ -445,7 +445,7 @@ def test_a_second_executor_finds_the_lock_held_and_ends(tmp_path: Path) -> None:
     run(body())
 
 
-def test_tools_may_ask_for_agents_and_meta_data_but_not_order(tmp_path: Path) -> None:
+def test_tools_may_query_agents_but_not_request_operations(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             script(tmp_path / "init.d/web", "### BEGIN INIT INFO\n# Short-Description: a web server\n### END INIT INFO")
@@ -474,7 +474,7 @@ def test_tools_may_ask_for_agents_and_meta_data_but_not_order(tmp_path: Path) ->
     run(body())
 
 
-def test_a_frame_that_is_no_message_ends_the_connection_and_nothing_else(tmp_path: Path) -> None:
+def test_invalid_frame_closes_only_its_connection(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             stranger = await unix_sockets.connect(node.directories.lrmd_socket)
@@ -524,7 +524,7 @@ def reloading_agent(tmp_path: Path, version: str, action: str, metadata: str = "
     return log
 
 
-def test_results_say_which_parameters_need_a_restart_and_the_agent_is_asked_once(tmp_path: Path) -> None:
+def test_results_list_restart_parameters_from_cached_metadata(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             log = reloading_agent(tmp_path, "1.1", "reload-agent")
@@ -537,7 +537,7 @@ def test_results_say_which_parameters_need_a_restart_and_the_agent_is_asked_once
 
 
 @pytest.mark.parametrize(("version", "action"), [("1.1", "reload-agent"), ("1.0", "reload")])
-def test_a_reload_calls_the_action_that_the_agent_has_also_after_the_executor_was_replaced(
+def test_reload_uses_the_agents_action_even_after_an_executor_restart(
     tmp_path: Path, version: str, action: str
 ) -> None:
     async def body() -> None:
@@ -558,7 +558,7 @@ def test_a_reload_calls_the_action_that_the_agent_has_also_after_the_executor_wa
     run(body())
 
 
-def test_meta_data_that_does_not_come_holds_a_result_up_for_half_of_its_time_at_most(tmp_path: Path) -> None:
+def test_missing_metadata_delays_a_result_by_at_most_half_its_timeout(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             reloading_agent(tmp_path, "1.1", "reload-agent", metadata="sleep 60")
@@ -596,7 +596,7 @@ def test_a_meta_data_action_that_hangs_does_not_outlive_the_executor(tmp_path: P
     run(body())
 
 
-def test_a_device_is_asked_for_its_meta_data_where_it_is_started_and_not_where_it_is_only_probed(
+def test_device_metadata_is_fetched_on_start_but_not_on_probe(
     tmp_path: Path,
 ) -> None:
     async def body() -> None:
@@ -614,7 +614,7 @@ def test_a_device_is_asked_for_its_meta_data_where_it_is_started_and_not_where_i
     run(body())
 
 
-def test_an_agent_without_meta_data_works_and_the_log_says_once_what_that_means(tmp_path: Path) -> None:
+def test_agent_without_metadata_works_and_warns_once(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             script(tmp_path / "ocf/resource.d/test/Silent", "exit 0")

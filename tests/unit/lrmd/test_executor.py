@@ -1,4 +1,4 @@
-"""The executor's core: order in a resource, time limits, recurring operations, what the controller is told."""
+"""The executor's core: per-resource queues, timeouts, recurring operations and reports to the controller."""
 
 import msgspec
 import pytest
@@ -42,7 +42,7 @@ def test_operations_of_one_resource_run_one_at_a_time_in_their_order() -> None:
     assert node.told() == ["vip start DONE 0", "vip monitor DONE 0", "vip stop DONE 0"]
 
 
-def test_different_resources_run_at_the_same_time_up_to_the_bound() -> None:
+def test_different_resources_run_concurrently_up_to_the_limit() -> None:
     node = Node.ready(settings=ExecutorSettings(max_parallel=2))
     for name in ("a", "b", "c"):
         node.order(operation(name, "start"))
@@ -51,7 +51,7 @@ def test_different_resources_run_at_the_same_time_up_to_the_bound() -> None:
     assert node.begun == ["a start", "b start", "c start"]
 
 
-def test_a_result_carries_what_the_history_of_the_cib_needs() -> None:
+def test_result_has_all_fields_for_the_cib_history() -> None:
     node = Node.ready()
     request = node.order(operation("vip", "start", transition_key="4:2:0:uuid"))
     node.now = node.now + 30  # type: ignore[assignment]
@@ -65,7 +65,7 @@ def test_a_result_carries_what_the_history_of_the_cib_needs() -> None:
     assert result.operation.transition_key == "4:2:0:uuid"
 
 
-def test_what_an_agent_said_when_it_failed_goes_into_the_log_of_its_node() -> None:
+def test_output_of_a_failed_agent_is_logged() -> None:
     node = Node.ready()
     node.order(operation("vip", "start"))
     node.end("vip", 6, errors="INFO: starting\nERROR: no such device\n")
@@ -76,7 +76,7 @@ def test_what_an_agent_said_when_it_failed_goes_into_the_log_of_its_node() -> No
     ]
 
 
-def test_an_operation_over_its_time_gets_term_then_kill_and_is_reported_as_timeout() -> None:
+def test_timed_out_operation_gets_sigterm_and_then_sigkill() -> None:
     node = Node.ready()
     node.order(operation("db", "start", timeout_ms=10_000))
     node.advance(11_000)
@@ -90,7 +90,7 @@ def test_an_operation_over_its_time_gets_term_then_kill_and_is_reported_as_timeo
     assert "10000 ms" in result.exit_reason
 
 
-def test_what_a_timed_out_agent_left_of_its_group_is_killed_although_the_agent_obeyed_term() -> None:
+def test_process_group_is_killed_even_if_the_timed_out_agent_exits_on_sigterm() -> None:
     node = Node.ready()
     node.order(operation("db", "start", timeout_ms=10_000))
     node.advance(11_000)
@@ -111,7 +111,7 @@ def test_an_agent_that_outlives_sigkill_is_reported_but_its_resource_stays_block
     assert node.begun == ["nfs stop", "nfs monitor"]
 
 
-def test_an_agent_ended_by_somebody_elses_signal_is_an_error() -> None:
+def test_agent_killed_by_an_external_signal_is_an_error() -> None:
     node = Node.ready()
     node.order(operation("db", "monitor"))
     node.end("db", 0, signal=SIGKILL)
@@ -138,7 +138,7 @@ def test_an_exit_code_never_means_that_there_is_no_result() -> None:
     assert "193" in node.finished()[0].exit_reason
 
 
-def test_a_start_delay_holds_the_operation_and_what_is_behind_it() -> None:
+def test_start_delay_holds_the_operation_and_its_queue() -> None:
     node = Node.ready()
     node.order(operation("db", "start", start_delay_ms=3_000))
     node.order(operation("db", "stop"))
@@ -151,7 +151,7 @@ def test_a_start_delay_holds_the_operation_and_what_is_behind_it() -> None:
     assert node.begun == ["db start", "db stop"]
 
 
-def test_a_recurring_operation_stays_on_its_grid_however_long_an_execution_takes() -> None:
+def test_recurring_schedule_does_not_drift_with_execution_time() -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor", 10_000))
     begun_at = [int(node.now)]
@@ -176,7 +176,7 @@ def test_a_recurring_operation_reports_its_first_result_and_every_change() -> No
 
 
 @pytest.mark.parametrize("later_s", [0, -300])
-def test_a_failure_is_newer_than_the_success_before_it_whatever_the_clock_says(later_s) -> None:
+def test_failure_is_newer_than_the_previous_success_despite_clock_changes(later_s) -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor", 1000))
     node.end("vip", started_at=5000)
@@ -209,7 +209,7 @@ def test_a_cancelled_operation_in_flight_is_waited_for_and_its_result_not_report
     assert node.begun == ["vip monitor"]
 
 
-def test_a_cancel_between_executions_or_of_nothing_is_answered_at_once() -> None:
+def test_cancel_of_an_idle_or_unknown_operation_is_answered_immediately() -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor", 10_000))
     node.end("vip")
@@ -220,7 +220,7 @@ def test_a_cancel_between_executions_or_of_nothing_is_answered_at_once() -> None
     assert [(each.request, each.call_id) for each in answers] == [(first, 1), (second, 0), (third, 0)]
 
 
-def test_what_was_cancelled_is_in_no_history_from_which_a_controller_would_take_it_for_going_on() -> None:
+def test_cancelled_operation_is_removed_from_the_history() -> None:
     node = Node.ready()
     node.order(operation("vip", "start"))
     node.end("vip")
@@ -231,7 +231,7 @@ def test_what_was_cancelled_is_in_no_history_from_which_a_controller_would_take_
     assert [done.operation.action for done in state.history] == ["start"]
 
 
-def test_the_answer_to_a_cancel_goes_to_the_next_controller_without_the_number_of_the_last_one() -> None:
+def test_cancel_reply_to_a_new_controller_omits_the_old_request_id() -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor", 10_000))
     node.cancel("vip", "monitor", 10_000)
@@ -261,7 +261,7 @@ def test_a_stop_ends_the_recurring_monitors_before_it_runs() -> None:
     assert node.told() == ["vip monitor CANCELLED 0", "vip stop DONE 0"]
 
 
-def test_a_probe_that_finds_nothing_ends_the_monitors_of_what_ran_and_no_others() -> None:
+def test_negative_probe_cancels_only_monitors_of_the_running_resource() -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor", 10_000, transition_key="3:1:0:uuid"))
     node.end("vip", 0)
@@ -285,7 +285,7 @@ def test_a_probe_that_finds_the_resource_leaves_its_monitors_alone() -> None:
     assert node.begun[begun:] == ["vip monitor"]
 
 
-def test_a_controller_that_attaches_learns_history_monitors_and_what_is_in_flight() -> None:
+def test_attaching_controller_receives_history_monitors_and_in_flight_operations() -> None:
     node = Node.ready()
     node.run(operation("vip", "start"))
     node.order(operation("vip", "monitor", 10_000))
@@ -329,7 +329,7 @@ def test_a_result_that_comes_while_no_controller_is_there_waits_for_the_next_one
     assert node.told() == ["db start DONE 0"]
 
 
-def test_an_acknowledgement_means_the_oldest_report_of_its_call() -> None:
+def test_acknowledgement_applies_to_the_oldest_report_of_its_call() -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor", 10_000))
     node.end("vip", 0)
@@ -342,7 +342,7 @@ def test_an_acknowledgement_means_the_oldest_report_of_its_call() -> None:
     assert node.told() == ["vip monitor DONE 7"]
 
 
-def test_the_failed_result_stays_beside_the_good_one() -> None:
+def test_last_failure_is_kept_alongside_the_success() -> None:
     node = Node.ready()
     node.run(operation("vip", "monitor", transition_key="1:1:7:u"), 7)
     node.run(operation("vip", "start", transition_key="2:1:0:u"), 1)
@@ -354,7 +354,7 @@ def test_the_failed_result_stays_beside_the_good_one() -> None:
     assert history == [("monitor", 7), ("start", 1), ("start", 0)]
 
 
-def test_forget_drops_the_history_after_what_is_queued() -> None:
+def test_forget_drops_the_history_after_queued_operations() -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor"))
     node.say(Forget(90, STAMP, "vip"))
@@ -368,7 +368,7 @@ def test_forget_drops_the_history_after_what_is_queued() -> None:
 
 @pytest.mark.parametrize("ended_by", ["cleanup", "stop"])
 @pytest.mark.parametrize("has_result", [False, True])
-def test_who_waits_for_the_first_result_of_a_monitor_is_told_that_none_will_come(ended_by, has_result) -> None:
+def test_requester_is_notified_if_a_monitor_ends_before_its_first_result(ended_by, has_result) -> None:
     node = Node.ready()
     node.run(operation("vip", "start"))
     monitor = operation("vip", "monitor", 10_000)
@@ -380,7 +380,7 @@ def test_who_waits_for_the_first_result_of_a_monitor_is_told_that_none_will_come
     assert told == [OperationStatus.DONE if has_result else OperationStatus.CANCELLED]
 
 
-def test_a_forgotten_resource_that_may_be_active_stays_in_the_order_of_start_until_a_probe() -> None:
+def test_cleaned_up_resource_stays_in_the_start_order_until_probed() -> None:
     node = Node.ready()
     node.run(operation("vip", "start"))
     node.order(operation("vip", "monitor", 10_000))
@@ -393,7 +393,7 @@ def test_a_forgotten_resource_that_may_be_active_stays_in_the_order_of_start_unt
     assert not node.directory.resources["vip"].unknown
 
 
-def test_the_order_of_start_follows_starts_stops_and_probes() -> None:
+def test_start_order_tracks_starts_stops_and_probes() -> None:
     node = Node.ready()
     node.run(operation("fs", "monitor"), 0)
     node.run(operation("vip", "start"))
@@ -418,7 +418,7 @@ def test_a_fence_agent_runs_outside_the_queues_and_is_answered() -> None:
     assert node.directory.notes == {}
 
 
-def test_a_fence_agent_can_be_given_up() -> None:
+def test_fence_agent_can_be_cancelled() -> None:
     node = Node.ready()
     node.say(RunOnce(5, AgentName("stonith", "", "fence_lab"), "reboot", 60_000))
     node.say(KillOnce(5))
@@ -445,7 +445,7 @@ def test_installed_agents_are_looked_up_by_the_shell_and_reported() -> None:
     assert node.reports[-1] == Agents(3, (DUMMY,))
 
 
-def test_an_execution_is_saved_and_noted_before_the_agent_is_spawned() -> None:
+def test_execution_is_persisted_before_the_agent_is_spawned() -> None:
     node = Node.ready()
     effects = node.say(Execute(1, STAMP, operation("vip", "start")))
     names = [type(effect).__name__ for effect in effects]
@@ -453,14 +453,14 @@ def test_an_execution_is_saved_and_noted_before_the_agent_is_spawned() -> None:
     assert names.index("SaveOrder") < names.index("SpawnAgent")
 
 
-def test_a_result_is_saved_before_it_is_reported_and_the_note_goes_last() -> None:
+def test_result_is_saved_then_reported_and_the_run_record_is_removed_last() -> None:
     node = Node.ready()
     node.order(operation("vip", "start"))
     names = [type(effect).__name__ for effect in node.end("vip")]
     assert names.index("SaveResource") < names.index("ReportResult") < names.index("ClearNote")
 
 
-def test_the_reason_of_a_failure_is_what_the_agent_said_last_where_it_gave_none() -> None:
+def test_exit_reason_defaults_to_the_agents_last_message() -> None:
     node = Node.ready()
     told = []
     for parameters, fields in (
@@ -475,7 +475,7 @@ def test_the_reason_of_a_failure_is_what_the_agent_said_last_where_it_gave_none(
     assert told == ["AH00526: Syntax error on line 1", "Address already in use", "no configuration", ""]
 
 
-def test_a_pause_of_the_machine_does_not_use_up_the_time_of_an_agent():
+def test_machine_pause_does_not_consume_the_agent_timeout():
     node = Node.ready()
     node.order(operation("db", "stop", timeout_ms=10_000))
     node.now += 12_000

@@ -1,11 +1,11 @@
-"""What of a unit's journal goes into the reason of its failure."""
+"""Extraction of a failure reason from a systemd unit's journal."""
 
 import pytest
 
 from lrmd.systemd.journal import summarise
 
 
-def test_the_last_lines_are_told_once_each():
+def test_last_lines_are_reported_without_duplicates():
     printed = "Starting web\none\ntwo\n\nthree\n  three\nfour\nfive\n"
     assert summarise(printed) == "two | three | four | five"
 
@@ -19,5 +19,5 @@ def test_the_last_lines_are_told_once_each():
         ("password authentication failed at http://db:80/a@b", "password authentication failed at http://db:80/a@b"),
     ],
 )
-def test_passwords_stay_in_the_journal(line, told):
+def test_passwords_are_masked(line, told):
     assert summarise(line) == told

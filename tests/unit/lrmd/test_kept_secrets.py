@@ -1,4 +1,4 @@
-"""Values in files of the node: what runs is stopped with those it was started with, and nobody else reads them."""
+"""A resource is stopped with the secrets from its start, which other users cannot read."""
 
 import asyncio
 import stat
@@ -32,7 +32,7 @@ def readable_by_others(directory: Path, text: str) -> list[Path]:
     return [path for path in files if text.encode() in path.read_bytes() and stat.S_IMODE(path.stat().st_mode) & 0o077]
 
 
-def test_a_changed_secret_does_not_reach_what_runs(tmp_path: Path) -> None:
+def test_changed_secret_does_not_affect_the_running_resource(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             said, secret = prepare(tmp_path)
@@ -46,7 +46,7 @@ def test_a_changed_secret_does_not_reach_what_runs(tmp_path: Path) -> None:
     run(body())
 
 
-def test_a_successor_knows_a_secret_whose_file_is_gone_and_drops_it_after_the_stop(tmp_path: Path) -> None:
+def test_deleted_secret_survives_an_executor_restart_until_the_stop(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
             said, secret = prepare(tmp_path)

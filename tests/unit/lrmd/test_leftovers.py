@@ -1,4 +1,4 @@
-"""Resources whose state nobody asks for: deleted and cleaned up, or left running when the node left."""
+"""Orphans that no controller probes: resources that were deleted and cleaned up, or left running at shutdown."""
 
 from ipc.supervision import StopEverything
 from lrmd.events import CrmdGone, EndExecutor
@@ -18,7 +18,7 @@ def orphan() -> Node:
     return node
 
 
-def test_what_nobody_asks_for_is_looked_for_and_told_where_it_still_runs() -> None:
+def test_unprobed_orphan_is_probed_and_reported_if_running() -> None:
     node = orphan()
     node.advance(node.now + 19_000)
     assert node.begun == []
@@ -44,7 +44,7 @@ def test_an_orphan_that_has_ended_is_reported_and_needs_no_stop() -> None:
     assert [effect.code for effect in node.effects if isinstance(effect, EndExecutor)] == [0]
 
 
-def test_one_look_is_enough_where_the_agent_can_not_tell() -> None:
+def test_inconclusive_probe_is_not_repeated() -> None:
     node = orphan()
     node.advance(node.now + 20_000)
     node.end("old", 1)
@@ -53,14 +53,14 @@ def test_one_look_is_enough_where_the_agent_can_not_tell() -> None:
     assert node.told()[-1] == "old monitor DONE 1"
 
 
-def test_what_was_probed_meanwhile_is_left_alone() -> None:
+def test_resource_probed_meanwhile_is_skipped() -> None:
     node = orphan()
     node.run(operation("old", "monitor", parameters=VALUES), 0)
     node.advance(node.now + 60_000)
     assert node.begun == ["old monitor"]
 
 
-def test_without_a_controller_that_could_be_told_it_waits() -> None:
+def test_orphan_probe_waits_for_a_controller() -> None:
     node = orphan()
     node.give(CrmdGone())
     node.advance(node.now + 60_000)
@@ -76,7 +76,7 @@ def test_a_resource_that_was_left_running_and_is_not_configured_any_more_is_foun
     assert new.begun == ["vip monitor"]
 
 
-def test_forgotten_for_good_it_is_not_stopped_any_more_and_the_log_says_what_may_be_left() -> None:
+def test_permanently_cleared_orphan_is_not_stopped_and_is_logged() -> None:
     node = orphan()
     node.say(Forget(100, STAMP, "old", for_good=True))
     assert "registry.abandoned" in node.notes()

@@ -1,4 +1,4 @@
-"""Which orders the executor takes: never those of a DC, a view or a transition of the past."""
+"""The executor rejects requests from an earlier DC, view or transition."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def refusal(node: Node, request: int) -> str | None:
     return None
 
 
-def test_orders_of_the_newest_dc_are_taken_in_any_newer_transition() -> None:
+def test_requests_from_the_newest_dc_are_accepted_in_newer_transitions() -> None:
     node = Node.ready()
     for transition in (1, 1, 2, 9):
         assert refusal(node, node.order(operation("vip", "monitor"), stamp(1, transition=transition))) is None
@@ -37,7 +37,7 @@ def test_orders_of_the_newest_dc_are_taken_in_any_newer_transition() -> None:
     ],
     ids=["older view", "older round", "another DC of the same round", "older transition"],
 )
-def test_an_order_older_than_the_newest_seen_is_refused_and_named_stale(late: OrderStamp, expected: str) -> None:
+def test_request_older_than_the_newest_is_rejected_as_stale(late: OrderStamp, expected: str) -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor"), stamp(4, 2, "n1", 3))
     reason = refusal(node, node.order(operation("db", "start"), late))
@@ -47,7 +47,7 @@ def test_an_order_older_than_the_newest_seen_is_refused_and_named_stale(late: Or
     assert "order.stale" in node.notes()
 
 
-def test_a_view_that_is_installed_makes_orders_of_earlier_views_stale_even_if_none_came_in_it() -> None:
+def test_new_view_makes_requests_from_earlier_views_stale() -> None:
     node = Node.ready()
     node.give(ViewChanged(ViewState(number=6, generation=7)))
     reason = refusal(node, node.order(operation("vip", "start"), stamp(5)))
@@ -55,12 +55,12 @@ def test_a_view_that_is_installed_makes_orders_of_earlier_views_stale_even_if_no
     assert node.begun == []
 
 
-def test_an_order_of_a_view_that_the_messaging_layer_told_the_controller_first_is_taken() -> None:
+def test_request_from_a_view_not_yet_known_to_the_executor_is_accepted() -> None:
     node = Node.ready()
     assert refusal(node, node.order(operation("vip", "start"), stamp(2))) is None
 
 
-def test_outside_a_view_every_order_is_refused() -> None:
+def test_requests_are_rejected_without_membership() -> None:
     node = Node.ready()
     node.give(ViewChanged(ViewState(number=0, generation=7)))
     for request, message in (
@@ -74,7 +74,7 @@ def test_outside_a_view_every_order_is_refused() -> None:
     assert node.begun == []
 
 
-def test_before_the_first_view_is_known_every_order_is_refused() -> None:
+def test_requests_are_rejected_before_the_first_view() -> None:
     node = Node()
     node.recover()
     node.give(SupervisorConnected())
@@ -94,7 +94,7 @@ def test_the_local_controller_may_stop_a_resource_while_its_node_is_in_no_view()
     assert node.begun[-1] == "vip stop"
 
 
-def test_a_local_order_that_is_no_stop_is_refused() -> None:
+def test_local_request_other_than_stop_is_rejected() -> None:
     node = Node.ready()
     reason = refusal(node, node.order(operation("vip", "start"), stamp(0, dc="")))
     assert reason == "only stop requests are accepted without a DC"
@@ -107,7 +107,7 @@ def test_a_local_stop_does_not_change_which_dc_is_the_newest() -> None:
     assert refusal(node, node.order(operation("db", "monitor"), stamp(1, transition=4))) is None
 
 
-def test_a_new_executor_remembers_the_newest_order_of_the_old_one() -> None:
+def test_newest_request_is_remembered_across_executor_restarts() -> None:
     old = Node.ready()
     old.run(operation("vip", "start"), 0)
     old.order(operation("db", "monitor"), stamp(4, 2, "n1", 3))
@@ -118,7 +118,7 @@ def test_a_new_executor_remembers_the_newest_order_of_the_old_one() -> None:
     assert "a request from n1 (membership 4, election 2," in reason
 
 
-def test_a_refused_order_leaves_nothing_behind() -> None:
+def test_rejected_request_leaves_no_state() -> None:
     node = Node.ready()
     before = dict(node.directory.resources)
     node.order(operation("ghost", "start"), stamp(0, dc=""))

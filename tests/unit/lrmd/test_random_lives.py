@@ -1,8 +1,8 @@
-"""Random lives of a node: orders, results, lost controllers, executors that crash between any two effects.
+"""Random sequences of requests, results, controller losses and executor crashes between any two effects.
 
-Whatever happens, one operation of a resource runs at a time, nothing runs unnoted, every accepted operation has a
-result in the end, and what may be active is in the order of start, so that a self-stop stops it. Each order has other
-parameters, and a stop gets those with which the resource was started.
+Only one operation per resource may run at a time. Every execution must be recorded, and every accepted operation
+must get a result. Every resource that may be active must be in the start order, so that a self-stop includes it.
+Each request has different parameters, and a stop must use the parameters from the start.
 """
 
 import random
@@ -200,7 +200,7 @@ class Life(Node):
 
 
 @pytest.mark.parametrize("block", range(10))
-def test_nothing_runs_twice_and_nothing_is_lost_in_random_lives(block: int) -> None:
+def test_operations_never_overlap_or_get_lost_under_random_faults(block: int) -> None:
     for seed in range(block * 40, block * 40 + 40):
         life = Life(seed)
         life.restart()

@@ -1,4 +1,4 @@
-"""An executor that dies: what its successor finds, waits for, reports and goes on with."""
+"""Recovery of state and running operations after an executor crash."""
 
 from ipc.log.record import Note
 from ipc.supervision import ViewState
@@ -26,7 +26,7 @@ def table(node: Node) -> ResourceTable:
     return next(message for message in node.reports if isinstance(message, ResourceTable))
 
 
-def test_healthy_resources_keep_their_monitors_on_the_same_grid_and_are_not_touched() -> None:
+def test_healthy_resources_are_untouched_and_keep_their_monitor_schedule() -> None:
     old = Node.ready()
     old.run(operation("vip", "start"))
     old.order(operation("vip", "monitor", 10_000))
@@ -75,7 +75,7 @@ def test_a_fence_device_whose_stop_was_lost_counts_as_not_started() -> None:
     assert new.executor.active_order == ()
 
 
-def test_a_leftover_keeps_what_is_left_of_its_time_and_is_then_killed() -> None:
+def test_inherited_agent_is_killed_after_its_remaining_timeout() -> None:
     old = Node.ready()
     old.order(operation("db", "stop", timeout_ms=10_000))
     old.advance(8_000)
@@ -90,7 +90,7 @@ def test_a_leftover_keeps_what_is_left_of_its_time_and_is_then_killed() -> None:
     assert new.told() == ["db stop ERROR 193"]
 
 
-def test_an_operation_whose_agent_ended_with_nobody_looking_is_unknown_at_once() -> None:
+def test_result_of_an_agent_that_exited_unobserved_is_unknown_immediately() -> None:
     old = Node.ready()
     old.order(operation("db", "start"))
     new = successor(old)
@@ -123,7 +123,7 @@ def test_an_unknown_result_is_repeated_until_it_is_acknowledged() -> None:
     assert new.told() == ["db start ERROR 193"]
 
 
-def test_what_was_queued_behind_it_is_reported_as_without_result_too() -> None:
+def test_queued_operations_are_also_reported_as_lost() -> None:
     old = Node.ready()
     old.order(operation("db", "start"))
     old.order(operation("db", "promote"))
@@ -146,7 +146,7 @@ def test_a_monitor_that_was_in_flight_is_run_again_and_nothing_is_reported_as_un
     assert "ERROR" not in " ".join(new.told())
 
 
-def test_a_first_monitor_result_that_is_owed_is_still_given() -> None:
+def test_outstanding_first_monitor_result_is_still_reported() -> None:
     old = Node.ready()
     old.order(operation("vip", "monitor", 10_000))
     new = successor(old)
@@ -154,7 +154,7 @@ def test_a_first_monitor_result_that_is_owed_is_still_given() -> None:
     assert new.told() == ["vip monitor DONE 0"]
 
 
-def test_a_result_that_was_saved_before_the_note_went_is_not_doubted() -> None:
+def test_saved_result_is_trusted_despite_a_remaining_run_record() -> None:
     old = Node.ready()
     old.order(operation("vip", "start"))
     note = old.directory.notes[1]
@@ -166,7 +166,7 @@ def test_a_result_that_was_saved_before_the_note_went_is_not_doubted() -> None:
     assert new.directory.notes == {}
 
 
-def test_a_fence_agent_that_nobody_waits_for_is_killed_at_once() -> None:
+def test_orphaned_fence_agent_is_killed_immediately() -> None:
     old = Node.ready()
     old.say(RunOnce(1, AgentName("stonith", "", "fence_lab"), "off", 60_000))
     new = successor(old, alive=(1,))
@@ -176,7 +176,7 @@ def test_a_fence_agent_that_nobody_waits_for_is_killed_at_once() -> None:
     assert new.told() == []
 
 
-def test_call_ids_and_run_ids_are_never_given_again() -> None:
+def test_call_ids_and_run_ids_are_never_reused() -> None:
     old = Node.ready()
     old.run(operation("vip", "start"))
     old.order(operation("db", "start"))
@@ -186,7 +186,7 @@ def test_call_ids_and_run_ids_are_never_given_again() -> None:
     assert new.directory.notes[3].call_id == 3
 
 
-def test_the_messaging_layer_hears_that_leftovers_are_settled_only_when_they_are() -> None:
+def test_readiness_is_reported_only_after_inherited_operations_end() -> None:
     old = Node.ready()
     old.order(operation("db", "start"))
     new = successor(old, alive=(1,))
@@ -195,14 +195,14 @@ def test_the_messaging_layer_hears_that_leftovers_are_settled_only_when_they_are
     assert [(each.message.empty, each.message.settled) for each in new.supervisor()][-1] == (False, True)
 
 
-def test_a_new_generation_makes_what_runs_here_unknown_until_it_is_probed() -> None:
+def test_new_generation_makes_resource_states_unknown_until_probed() -> None:
     old = Node.ready()
     old.run(operation("vip", "start"))
     new = successor(old, generation=8)
     assert table(new).resources[0].unknown
 
 
-def test_a_controller_that_hears_of_a_new_life_first_gets_no_history_of_the_old_one() -> None:
+def test_controller_with_a_newer_generation_gets_no_old_history() -> None:
     node = Node.ready()
     node.run(operation("vip", "start"))
     node.run(operation("vip", "stop"))
@@ -212,7 +212,7 @@ def test_a_controller_that_hears_of_a_new_life_first_gets_no_history_of_the_old_
     assert [bool(each.history) for each in (*same.resources, *new.resources)] == [True, False]
 
 
-def test_a_report_that_waits_over_a_new_life_is_told_as_outdated() -> None:
+def test_report_from_an_earlier_incarnation_is_marked_outdated() -> None:
     node = Node.ready()
     node.run(operation("vip", "stop"))
     node.say(Hello("crmd", generation=7))
@@ -220,14 +220,14 @@ def test_a_report_that_waits_over_a_new_life_is_told_as_outdated() -> None:
     assert [each.outdated for each in node.reports if isinstance(each, Finished)] == [False, False, True]
 
 
-def test_a_resource_in_the_order_of_start_whose_record_is_lost_is_reported_loudly() -> None:
+def test_missing_record_of_a_started_resource_is_logged() -> None:
     node = Node(RunDirectory(order=("ghost",)))
     node.recover()
     notes = [effect for effect in node.effects if isinstance(effect, Note)]
     assert [(note.level, note.event) for note in notes] == [("critical", "registry.lost")]
 
 
-def test_a_record_survives_a_round_through_the_run_directory() -> None:
+def test_record_round_trips_through_the_run_directory() -> None:
     old = Node.ready()
     old.run(operation("vip", "start", parameters={"ip": "10.0.0.1"}, meta={"CRM_meta_timeout": "20000"}))
     old.run(operation("vip", "monitor", 10_000))

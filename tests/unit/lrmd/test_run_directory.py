@@ -1,4 +1,4 @@
-"""What the executor writes down, and what a successor reads."""
+"""The state that the executor saves in its run directory and reads after a restart."""
 
 import os
 import subprocess
@@ -18,7 +18,7 @@ def opened(path: Path, problems: list[Note] | None = None) -> RunDirectory:
     return RunDirectory(directories, (problems if problems is not None else []).append)
 
 
-def test_what_was_saved_is_read_again(tmp_path: Path) -> None:
+def test_saved_state_round_trips(tmp_path: Path) -> None:
     first = opened(tmp_path)
     first.load()
     node = Node.ready()
@@ -36,7 +36,7 @@ def test_what_was_saved_is_read_again(tmp_path: Path) -> None:
     assert opened(tmp_path).load()[0].resources == ()
 
 
-def test_a_noted_process_that_still_runs_is_found_alive(tmp_path: Path) -> None:
+def test_recorded_process_that_still_runs_is_alive(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     directory.load()
     with subprocess.Popen(["sleep", "30"]) as process:
@@ -56,7 +56,7 @@ def test_a_noted_process_that_still_runs_is_found_alive(tmp_path: Path) -> None:
     assert opened(tmp_path).load()[0].leftovers == ()
 
 
-def test_an_agent_that_was_never_let_go_is_not_alive(tmp_path: Path) -> None:
+def test_agent_that_was_never_released_to_run_is_not_alive(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     directory.load()
     directory.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
@@ -75,7 +75,7 @@ def test_another_process_with_the_same_pid_is_not_taken_for_the_agent(tmp_path: 
     assert not directory.is_leader_alive(4, os.getpid())
 
 
-def test_what_another_life_of_the_machine_wrote_is_gone(tmp_path: Path) -> None:
+def test_state_from_a_previous_boot_is_discarded(tmp_path: Path) -> None:
     first = opened(tmp_path)
     first.load()
     first.save_order(("vip",))

@@ -1,4 +1,4 @@
-"""When nobody orders the stops: the messaging layer died, or the node leaves."""
+"""The executor stops resources by itself when the messaging layer dies or the node leaves."""
 
 from ipc.supervision import ExecutorState, StopEverything
 from lrmd.actions import expected_exit
@@ -33,7 +33,7 @@ def test_without_a_controller_everything_is_stopped_in_reverse_order_of_start() 
     assert exits(node) == [EndExecutor(0, "the messaging layer died")]
 
 
-def test_its_own_stops_tell_which_result_was_expected() -> None:
+def test_self_stop_operations_include_the_expected_result() -> None:
     """Without that the policy engine takes the result for a failed stop."""
     node = started("vip")
     node.give(CrmdGone())
@@ -55,7 +55,7 @@ def test_an_attached_controller_gets_the_chance_to_stop_everything_itself() -> N
     assert node.begun == ["vip stop", "fs stop"]
 
 
-def test_meanwhile_only_stops_are_taken() -> None:
+def test_only_stops_are_accepted_while_the_controller_drains() -> None:
     node = started("vip")
     node.give(SupervisorGone())
     request = node.order(operation("db", "start"))
@@ -63,7 +63,7 @@ def test_meanwhile_only_stops_are_taken() -> None:
     assert node.begun == []
 
 
-def test_a_controller_that_takes_too_long_loses_the_chance() -> None:
+def test_executor_takes_over_from_a_slow_controller() -> None:
     node = started("fs", "vip")
     node.give(SupervisorGone())
     node.order(operation("vip", "stop"))
@@ -76,14 +76,14 @@ def test_a_controller_that_takes_too_long_loses_the_chance() -> None:
     assert exits(node)[0].code == 0
 
 
-def test_a_controller_that_dies_meanwhile_loses_the_chance_at_once() -> None:
+def test_executor_takes_over_immediately_if_the_controller_dies() -> None:
     node = started("vip")
     node.give(SupervisorGone())
     node.give(CrmdGone())
     assert node.begun == ["vip stop"]
 
 
-def test_what_is_queued_is_dropped_and_what_is_in_flight_is_waited_for() -> None:
+def test_queued_operations_are_dropped_and_running_ones_are_awaited() -> None:
     node = started("fs")
     node.order(operation("db", "start"))
     node.order(operation("db", "promote"))
@@ -102,7 +102,7 @@ def test_what_is_queued_is_dropped_and_what_is_in_flight_is_waited_for() -> None
     assert exits(node)[0].code == 0
 
 
-def test_a_stop_that_fails_asks_for_a_reboot_and_the_others_are_stopped_all_the_same() -> None:
+def test_failed_stop_requests_a_reboot_and_other_stops_continue() -> None:
     node = started("fs", "vip")
     node.give(CrmdGone())
     node.give(SupervisorGone())
@@ -126,7 +126,7 @@ def test_a_stop_that_hangs_is_killed_and_counts_as_failed() -> None:
     assert [effect.code for effect in exits(node)] == [1]
 
 
-def test_the_stop_has_the_limit_that_the_last_ordered_stop_had() -> None:
+def test_self_stop_uses_the_timeout_of_the_last_requested_stop() -> None:
     node = Node.ready()
     node.run(operation("vip", "stop", timeout_ms=90_000))
     node.run(operation("vip", "start"))
@@ -136,7 +136,7 @@ def test_the_stop_has_the_limit_that_the_last_ordered_stop_had() -> None:
     assert (stop.action, stop.timeout_ms, stop.meta["CRM_meta_timeout"]) == ("stop", 90_000, "90000")
 
 
-def test_a_node_that_leaves_stops_what_is_left_and_ends() -> None:
+def test_leaving_node_stops_remaining_resources_and_exits() -> None:
     node = started("fs", "vip")
     node.give(StopEverything("the node leaves"))
     node.end("vip")
@@ -161,14 +161,14 @@ def test_a_regular_stop_raises_no_alarm() -> None:
     assert "self-stop.begin" not in node.notes()
 
 
-def test_while_everything_is_stopped_no_order_is_taken() -> None:
+def test_requests_are_rejected_during_a_self_stop() -> None:
     node = started("vip")
     node.give(StopEverything("the node leaves"))
     request = node.order(operation("db", "start"))
     assert node.reports[-1] == Refused(request, "the executor is stopping all resources: the node leaves")
 
 
-def test_an_executor_restarted_in_the_middle_goes_on_with_what_is_left() -> None:
+def test_restarted_executor_resumes_the_self_stop() -> None:
     old = started("fs", "vip")
     old.give(CrmdGone())
     old.give(SupervisorGone())
@@ -182,7 +182,7 @@ def test_an_executor_restarted_in_the_middle_goes_on_with_what_is_left() -> None
     assert exits(new)[0].code == 0
 
 
-def test_what_is_not_managed_goes_on_when_the_node_leaves() -> None:
+def test_unmanaged_resources_keep_running_when_the_node_leaves() -> None:
     node = started("fs", "vip", "db")
     node.run(operation("vip", "monitor", 10_000))
     node.order(operation("vip", "monitor", 5_000))
@@ -201,7 +201,7 @@ def test_what_is_not_managed_goes_on_when_the_node_leaves() -> None:
     assert node.directory.order == ("vip",)
 
 
-def test_the_next_executor_knows_what_was_left_and_does_nothing_by_itself() -> None:
+def test_next_executor_tracks_resources_left_running_without_acting() -> None:
     old = started("vip")
     old.give(StopEverything("the node leaves", leave=("vip",)))
     assert exits(old) == [EndExecutor(0, "the node leaves")]
@@ -221,14 +221,14 @@ def test_a_messaging_layer_that_dies_while_the_node_leaves_has_everything_stoppe
     assert node.begun == ["vip stop", "fs stop"]
 
 
-def test_a_fence_device_is_never_left_because_nothing_runs_for_it() -> None:
+def test_fence_device_is_never_left_running() -> None:
     node = Node.ready()
     node.run(operation("ipmi", "start", agent=AgentName("stonith", "", "fence_lab")))
     node.give(StopEverything("the node leaves", leave=("ipmi",)))
     assert node.begun == ["ipmi start", "ipmi stop"]
 
 
-def test_an_agent_that_hangs_for_an_unmanaged_resource_does_not_hold_the_node() -> None:
+def test_hung_agent_of_an_unmanaged_resource_does_not_block_shutdown() -> None:
     node = started("nfs")
     node.order(operation("nfs", "monitor", timeout_ms=10_000))
     node.give(StopEverything("the node leaves", leave=("nfs",)))

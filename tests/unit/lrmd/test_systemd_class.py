@@ -1,4 +1,4 @@
-"""Classes systemd and service: which units there are, what is said of them, and which of the two a service is."""
+"""The systemd and service resource classes, and init scripts that redirect to systemd."""
 
 from pathlib import Path
 
@@ -46,7 +46,7 @@ def test_units_are_listed_by_the_names_that_a_configuration_gives_them(finder: A
 
 
 @pytest.mark.parametrize(("kind", "said"), [("web", "Serves &lt;pages&gt;"), ("worker@7", "Worker %i")])
-def test_a_unit_describes_itself(finder: AgentFinder, kind: str, said: str) -> None:
+def test_unit_provides_metadata(finder: AgentFinder, kind: str, said: str) -> None:
     answer = ask(finder, "systemd", kind, "meta-data")
     assert isinstance(answer, ImmediateResult)
     assert said in answer.output
@@ -54,12 +54,12 @@ def test_a_unit_describes_itself(finder: AgentFinder, kind: str, said: str) -> N
 
 
 @pytest.mark.parametrize(("kind", "why"), [("hidden", "is masked by"), ("ghost", "there is no unit ghost.service")])
-def test_a_unit_that_can_t_be_started_describes_nothing(finder: AgentFinder, kind: str, why: str) -> None:
+def test_unit_that_cannot_start_has_no_metadata(finder: AgentFinder, kind: str, why: str) -> None:
     with pytest.raises(AgentNotFound, match=why):
         ask(finder, "systemd", kind, "meta-data")
 
 
-def test_an_operation_runs_beside_the_executor(finder: AgentFinder) -> None:
+def test_operation_runs_outside_the_executor_process(finder: AgentFinder) -> None:
     launch = ask(finder, "systemd", "web", "monitor")
     assert isinstance(launch, Launch)
     assert (launch.module, launch.argv[1:]) == ("lrmd.systemd.operation", ("monitor", "web.service"))
@@ -67,14 +67,14 @@ def test_an_operation_runs_beside_the_executor(finder: AgentFinder) -> None:
     assert ask(finder, "systemd", "web", "promote") == ImmediateResult(OcfExit.UNIMPLEMENTED)
 
 
-def test_without_systemd_nothing_of_it_runs(finder: AgentFinder) -> None:
+def test_systemd_class_is_unavailable_without_systemd(finder: AgentFinder) -> None:
     drop_in.UNITS.rmdir()
     with pytest.raises(AgentNotFound, match="systemd is not running on this node [(]process 1 is "):
         ask(finder, "systemd", "web", "start")
     assert ask(finder, "systemd", "web", "stop") == ImmediateResult(OcfExit.OK)
 
 
-def test_a_service_is_the_script_of_that_name_before_the_unit(finder: AgentFinder, tmp_path: Path) -> None:
+def test_service_class_prefers_the_init_script_to_the_unit(finder: AgentFinder, tmp_path: Path) -> None:
     assert getattr(ask(finder, "service", "web", "start"), "standard", "") == "systemd"
     script(tmp_path / "init.d/web", "")
     assert getattr(ask(finder, "service", "web", "start"), "standard", "") == "lsb"
@@ -88,7 +88,9 @@ def test_a_service_that_runs_as_a_unit_is_stopped_as_one(finder: AgentFinder, tm
     assert list(drop_in.UNITS.iterdir()) == []
 
 
-def test_the_drop_in_restarts_no_service_and_orders_every_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_drop_in_disables_service_restarts_and_orders_every_unit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(drop_in, "UNITS", tmp_path)
     for unit in ("a%b.service", "c.timer"):
         drop_in.provide(unit)
@@ -108,7 +110,7 @@ def test_the_drop_in_restarts_no_service_and_orders_every_unit(tmp_path: Path, m
         ("a@b", "a@b.service"),
     ],
 )
-def test_a_name_without_a_kind_is_that_of_a_service(name: str, unit: str) -> None:
+def test_name_without_a_suffix_is_a_service_unit(name: str, unit: str) -> None:
     assert unit_name(name) == unit
 
 
@@ -123,7 +125,7 @@ def test_a_name_without_a_kind_is_that_of_a_service(name: str, unit: str) -> Non
         ("failed", Exit.NOT_RUNNING, Exit.GENERIC, Exit.OK),
     ],
 )
-def test_a_state_that_does_not_last_ends_no_operation(
+def test_transient_unit_state_does_not_complete_an_operation(
     active: str, monitor: Exit | None, start: Exit | None, stop: Exit | None
 ) -> None:
     state = UnitState(active)
@@ -143,7 +145,7 @@ def test_a_state_that_does_not_last_ends_no_operation(
         (UnitState("inactive", result="success"), "done", "RemainAfterExit=yes"),
     ],
 )
-def test_why_a_unit_did_not_start_is_told(state: UnitState, job: str, why: str) -> None:
+def test_start_failure_reason_is_reported(state: UnitState, job: str, why: str) -> None:
     verdict = started(state, job)
     assert verdict is not None
     assert why in verdict.reason
@@ -169,7 +171,9 @@ def launch(finder: AgentFinder, standard: str, kind: str, action: str) -> Launch
 
 
 @pytest.mark.parametrize("standard", ["lsb", "service", "heartbeat"])
-def test_a_script_that_hands_its_service_over_is_its_unit(finder: AgentFinder, init_d: Path, standard: str) -> None:
+def test_script_that_redirects_to_systemd_is_managed_as_its_unit(
+    finder: AgentFinder, init_d: Path, standard: str
+) -> None:
     (init_d.parent / "functions").write_text("library=/lib/lsb/init-functions\n. $library\n")
     script(init_d / "web.sh", f". {init_d.parent}/functions\n")
     for action in ("start", "monitor", "stop"):
@@ -177,7 +181,7 @@ def test_a_script_that_hands_its_service_over_is_its_unit(finder: AgentFinder, i
 
 
 @pytest.mark.parametrize("text", ["", f"# {HANDS_OVER}", f"SYSTEMCTL_SKIP_REDIRECT=true\n{HANDS_OVER}"])
-def test_a_script_that_does_its_work_itself_is_called(finder: AgentFinder, init_d: Path, text: str) -> None:
+def test_script_without_redirection_is_called_directly(finder: AgentFinder, init_d: Path, text: str) -> None:
     script(init_d / "web", text)
     assert launch(finder, "lsb", "web", "start").argv == (str(init_d / "web"), "start")
 
@@ -192,21 +196,21 @@ def test_a_script_with_a_unit_of_its_own_needs_no_status_in_haresources(
     assert [status_reader_of(init_d.parent)(name) for name in ("web", "old")] == [True, False]
 
 
-def test_without_a_bus_a_script_says_itself_whether_it_runs(finder: AgentFinder, init_d: Path) -> None:
+def test_script_reports_its_own_status_without_dbus(finder: AgentFinder, init_d: Path) -> None:
     lsb.BUS.unlink()
     script(init_d / "web", HANDS_OVER)
     assert "SYSTEMCTL_SKIP_REDIRECT" in launch(finder, "lsb", "web", "monitor").environment
     assert "SYSTEMCTL_SKIP_REDIRECT" not in launch(finder, "lsb", "web", "stop").environment
 
 
-def test_a_script_that_a_mask_silences_does_not_start(finder: AgentFinder, init_d: Path) -> None:
+def test_script_of_a_masked_unit_fails_to_start(finder: AgentFinder, init_d: Path) -> None:
     script(init_d / "hidden", f"SYSTEMCTL_SKIP_REDIRECT=1\n{HANDS_OVER}")
     with pytest.raises(AgentNotFound, match="systemctl unmask hidden"):
         ask(finder, "lsb", "hidden", "start")
     assert "SYSTEMD_OFFLINE" in launch(finder, "lsb", "hidden", "stop").environment
 
 
-def test_a_script_whose_package_masks_the_unit_holds_up_no_group(finder: AgentFinder, init_d: Path) -> None:
+def test_unit_masked_by_its_package_does_not_block_the_group(finder: AgentFinder, init_d: Path) -> None:
     (init_d.parent / "lib/systemd/system/common.service").symlink_to("/dev/null")
     script(init_d / "common", HANDS_OVER)
     answers = [ask(finder, "lsb", "common", action) for action in ("start", "monitor", "stop")]
@@ -214,7 +218,7 @@ def test_a_script_whose_package_masks_the_unit_holds_up_no_group(finder: AgentFi
 
 
 @pytest.mark.parametrize("standard", ["lsb", "service", "heartbeat"])
-def test_what_runs_is_stopped_although_its_files_have_gone(finder: AgentFinder, standard: str) -> None:
+def test_running_service_is_stopped_after_its_files_are_removed(finder: AgentFinder, standard: str) -> None:
     drop_in.provide("gone.service")
     assert launch(finder, standard, "gone", "stop").argv[1:] == ("stop", "gone.service")
 
@@ -231,7 +235,7 @@ def test_what_runs_is_stopped_although_its_files_have_gone(finder: AgentFinder, 
         ("test -x /bin/sh || exit 0\ncase $1 in status) ;; *) exit 2; esac", ScriptStatus.NOTHING),
     ],
 )
-def test_only_what_a_script_says_plainly_counts(tmp_path: Path, text: str, said: ScriptStatus) -> None:
+def test_only_explicit_statements_in_a_script_are_recognised(tmp_path: Path, text: str, said: ScriptStatus) -> None:
     script(tmp_path / "web", text)
     assert init_script.query_status(str(tmp_path / "web"), is_masked=False) is said
 
@@ -245,7 +249,7 @@ def test_only_what_a_script_says_plainly_counts(tmp_path: Path, text: str, said:
         (("active", "activating"), None, None),
     ],
 )
-def test_a_unit_that_stands_for_others_is_what_they_are(
+def test_umbrella_unit_takes_the_state_of_its_members(
     states: tuple[str, str], monitor: Exit | None, start: Exit | None
 ) -> None:
     parts = {f"db@{number}.service": UnitState(state) for number, state in enumerate(states)}
@@ -253,7 +257,7 @@ def test_a_unit_that_stands_for_others_is_what_they_are(
     assert tuple(verdict and verdict.exit_code for verdict in verdicts) == (monitor, start)
 
 
-def test_a_unit_that_only_its_former_file_keeps_active_does_not_run_and_has_to_be_stopped() -> None:
+def test_unit_kept_active_by_its_former_file_is_not_running_and_needs_a_stop() -> None:
     state = UnitState("active", "exited", is_remnant=True)
     assert getattr(monitored(state), "exit_code", None) == Exit.NOT_RUNNING
     assert stopped(state) is None

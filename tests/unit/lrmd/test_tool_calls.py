@@ -1,4 +1,4 @@
-"""The tools in a container: the script in there, and the host's end of its pipes."""
+"""The proxy that forwards cluster tool calls from a container to its host through pipes."""
 
 import asyncio
 import os
@@ -37,7 +37,7 @@ def call(place: Path, line: str, answer: ToolAnswer, shell: str = "sh") -> tuple
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash"])
-def test_words_and_answers_arrive_as_they_are(tmp_path: Path, shell: str) -> None:
+def test_arguments_and_output_are_forwarded_unchanged(tmp_path: Path, shell: str) -> None:
     answer = ToolAnswer(105, ODD * 10_000, ODD)
     asked, seen = call(tmp_path, 'OCF_RESOURCE_INSTANCE=db crm_master -v "$ODD" ""', answer, shell)
     assert asked == [ToolRequest("crm_master", ("-v", ODD, ""), {"OCF_RESOURCE_INSTANCE": "db"}, b"")]
@@ -45,12 +45,12 @@ def test_words_and_answers_arrive_as_they_are(tmp_path: Path, shell: str) -> Non
     assert list((tmp_path / mounted_directory.CALLS).iterdir()) == []
 
 
-def test_standard_input_is_taken_only_where_an_option_asks_for_it(tmp_path: Path) -> None:
+def test_standard_input_is_forwarded_only_if_an_option_needs_it(tmp_path: Path) -> None:
     asked, _ = call(tmp_path, "echo '<cib/>' | { crm_node -p; cibadmin -5 -p; }", ToolAnswer(0, "", ""))
     assert [each.standard_input for each in asked] == [b"", b"<cib/>\n"]
 
 
-def test_nonsense_in_the_pipe_disturbs_no_caller(tmp_path: Path) -> None:
+def test_garbage_in_the_pipe_does_not_affect_callers(tmp_path: Path) -> None:
     asked, seen = call(tmp_path, f"echo ../first 'a b' >{tmp_path}/ask; crm_node -n", ToolAnswer(0, "b-0", ""))
     assert (len(asked), seen.output) == (1, "b-0")
     assert not list(tmp_path.glob("first.*"))
@@ -67,11 +67,11 @@ def test_nonsense_in_the_pipe_disturbs_no_caller(tmp_path: Path) -> None:
         b"\xff\0\0\0000\0",
     ],
 )
-def test_what_is_no_request_is_refused(data: bytes) -> None:
+def test_invalid_request_is_rejected(data: bytes) -> None:
     with pytest.raises(ValueError, match=r"."):
         read_request(data)
 
 
-def test_a_request_has_a_bound() -> None:
+def test_request_size_is_limited() -> None:
     with pytest.raises(ValueError, match="longer"):
         read_request(b"cibadmin\0\0\0000\0" + bytes(REQUEST_BYTES))

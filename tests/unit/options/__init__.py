@@ -1,1 +1,1 @@
-"""No option without effect: for each entry of the catalogue, runs that differ in it alone."""
+"""Verify that every option has an effect, by comparing runs that differ only in that option."""

@@ -1,6 +1,6 @@
-"""Settings for which a controller, an executor or a fencer has to do its part: the real cores, on the stage.
+"""Test cases for options that the controller, executor or fencer implements, run in a simulated cluster.
 
-What is seen is what agents and fencing devices are made to do, and when. Times are whole seconds of simulated time.
+Each case observes the calls to agents and fence devices. Times are whole seconds of simulated time.
 """
 
 import asyncio

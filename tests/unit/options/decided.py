@@ -1,6 +1,6 @@
-"""Settings whose whole effect is the policy engine's decision.
+"""Test cases for options that affect only the scheduler.
 
-A situation is written as in tests/transcripts/pengine, with `;` between its lines and `{}` where the setting stands.
+Scenarios use the syntax of tests/transcripts/pengine, with `;` between lines and `{}` in place of the option.
 """
 
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""One row of the tables: a situation, and what is seen in it by the value of one setting."""
+"""A test case for one option: a scenario and the expected outcome for each value."""
 
 from collections.abc import Callable
 from typing import NamedTuple

@@ -1,4 +1,4 @@
-"""Each setting of the catalogue does something, or is named as ignored wherever people look it up."""
+"""Every option in the catalogue either has an effect or is documented as ignored."""
 
 import pytest
 
@@ -26,7 +26,7 @@ IGNORED = [key for key, each in CATALOGUE.items() if each.ignored]
 
 
 @pytest.mark.parametrize("effect", EFFECTS, ids=lambda effect: f"{effect.place}-{effect.name}")
-def test_runs_that_differ_in_one_setting_differ(effect):
+def test_changing_one_option_changes_the_outcome(effect):
     assert len({repr(seen) for seen in effect.seen.values()}) > 1, "the row shows no difference"
     assert {value: effect.play(f"{effect.name}={value}" if value else "") for value in effect.seen} == effect.seen
     value = list(effect.seen)[-1]
@@ -41,13 +41,13 @@ def test_each_setting_has_an_effect_or_is_ignored_and_not_both():
     assert shown <= CATALOGUE.keys() - set(IGNORED)
 
 
-def test_each_word_of_a_choice_is_tried():
+def test_every_enumerated_value_is_tested():
     tried = {(effect.place, effect.name, value) for effect in EFFECTS for value in effect.seen}
     assert {(*key, word) for key, each in CATALOGUE.items() for word in each.words} - tried == set()
 
 
 @pytest.mark.parametrize(("place", "name"), IGNORED)
-def test_what_is_ignored_says_so_where_it_is_looked_up(place, name, capsys):
+def test_ignored_option_is_marked_in_the_manual_and_help(place, name, capsys):
     said = f"has no effect: {CATALOGUE[place, name].ignored}"
     assert any(line.startswith(f"| `{name}` ") and said in line for line in PAGE.read_text().splitlines())
     assert said in option_page(name)

@@ -43,7 +43,7 @@ def leased():
     return machine
 
 
-def test_the_lease_is_saved_before_the_cluster_is_told_of_it():
+def test_lease_is_saved_before_it_is_reported():
     effects = leased().effects
     assert effects.index(LeaseChanged(HELD)) < effects.index(ToMember(1, Leased()))
 
@@ -70,14 +70,14 @@ def test_a_self_stop_stays_on_record_until_it_has_finished():
         assert machine.of(LeaseChanged) == [LeaseChanged(NO_LEASE)]
 
 
-def test_a_beat_does_not_revive_an_expired_lease():
+def test_heartbeat_does_not_revive_an_expired_lease():
     machine = leased()
     machine.now = 10_000
     machine.say(1, beat(10_000))
     assert machine.of(EmptyExecutor)
 
 
-def test_beats_that_waited_in_a_buffer_do_not_extend_the_lease():
+def test_buffered_heartbeats_do_not_extend_the_lease():
     machine = leased()
     machine.now = 9000
     for _ in range(4):

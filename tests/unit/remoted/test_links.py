@@ -1,4 +1,4 @@
-"""Both ends of a link, over real TLS on loopback; and the relay of tools, over a real socket."""
+"""Remote node connections over real TLS on loopback, and the relay of tool requests over a real socket."""
 
 import asyncio
 import socket
@@ -52,7 +52,7 @@ def begun(stream):
     return heard
 
 
-def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, monkeypatch):
+def test_idle_connections_do_not_block_members_and_final_messages_arrive(tmp_path, monkeypatch):
     monkeypatch.setattr(tls_listener, "HANDSHAKES_MAX", 4)
 
     async def scene():
@@ -73,7 +73,7 @@ def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, mon
     run(scene())
 
 
-def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(tmp_path, monkeypatch):
+def test_flooding_node_is_throttled_and_invalid_data_closes_the_connection(tmp_path, monkeypatch):
     monkeypatch.setattr(remote_node_stream, "BURST", 100)
 
     async def scene():
@@ -90,7 +90,7 @@ def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(
     run(scene())
 
 
-def test_what_is_no_authority_leaves_a_machine_with_the_one_that_it_has(tmp_path):
+def test_invalid_ca_does_not_replace_the_current_ca(tmp_path):
     provide_authority(tmp_path)
     file = tmp_path / DIRECTORY / "ca.pem"
     before = file.read_bytes()
@@ -100,7 +100,7 @@ def test_what_is_no_authority_leaves_a_machine_with_the_one_that_it_has(tmp_path
     assert file.read_bytes() == before
 
 
-def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
+def test_wrong_peer_is_reported_with_advice(tmp_path):
     async def goodbye(reader, writer):
         await reader.read(4096)
         writer.write(GOODBYE)
@@ -129,7 +129,7 @@ def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
     run(scene())
 
 
-def test_the_next_owner_is_asked_again_but_never_to_count_twice(tmp_path, monkeypatch):
+def test_requests_are_resent_to_the_next_owner_except_increments(tmp_path, monkeypatch):
     monkeypatch.setattr(tool_relay, "HOLD_S", 0.05)
 
     async def scene():
@@ -154,7 +154,7 @@ def test_the_next_owner_is_asked_again_but_never_to_count_twice(tmp_path, monkey
     run(scene())
 
 
-def test_each_owner_hears_first_that_a_tool_is_a_containers(tmp_path):
+def test_container_identity_is_sent_first_to_each_owner(tmp_path):
     async def scene():
         relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
         said = [encode(FromBundle(0, "b-0")), encode(UpdateAttribute(1, "", "standby", "on", "reboot"))]

@@ -1,4 +1,4 @@
-"""A remote machine has one owner, is joined before it takes orders, and stops by itself where nothing fences."""
+"""A remote node has one owner, accepts requests only after a join, and stops its resources itself without fencing."""
 
 import pytest
 
@@ -69,7 +69,7 @@ class Played:
         (claim("n1", 5, MAJORITY), claim("n1", 5, MAJORITY, resumes=True), True),
     ],
 )
-def test_who_takes_it_from_an_owner_that_is_heard(owner, other, wins):
+def test_takeover_from_a_connected_owner(owner, other, wins):
     machine = Played(owner)
 
     (answer,) = machine.say(2, other)
@@ -82,7 +82,7 @@ def test_who_takes_it_from_an_owner_that_is_heard(owner, other, wins):
         assert machine.told(1) == [Rival("n2")]
 
 
-def test_an_equal_gets_it_when_the_owner_is_silent_or_gone():
+def test_equally_ranked_member_takes_over_from_a_silent_or_disconnected_owner():
     silent, gone = Played(claim("n1", 6, SHARED)), Played(claim("n1", 6, SHARED))
     silent.now = SILENCE
     gone.give(MemberGone(1))
@@ -92,13 +92,13 @@ def test_an_equal_gets_it_when_the_owner_is_silent_or_gone():
         assert machine.core.owner == "n2"
 
 
-def test_two_names_for_one_machine_do_not_take_it_from_each_other():
+def test_connection_under_a_second_node_name_is_rejected():
     assert Played().say(2, claim("n1", 5, MAJORITY, node="db8")) == [
         Owned("it is already connected to n1 under the name db7")
     ]
 
 
-def test_orders_are_taken_from_the_owner_and_by_the_newest_state_alone():
+def test_requests_require_the_owner_and_the_newest_state():
     machine = Played()
     (newer,) = machine.say(1, TellState())
 
@@ -107,7 +107,7 @@ def test_orders_are_taken_from_the_owner_and_by_the_newest_state_alone():
     assert machine.takes(1, newer)
 
 
-def test_the_next_owner_is_told_what_is_in_flight():
+def test_next_owner_receives_in_flight_operations():
     machine = Played()
     machine.core.handle(FromMember(1, Ordered((7, machine.state.number), START)), 0)
     machine.core.handle(FromMember(2, claim("n2", 6, MAJORITY)), 0)
@@ -117,13 +117,13 @@ def test_the_next_owner_is_told_what_is_in_flight():
     assert machine.told(2)[0].in_flight == (START.operation,)
 
 
-def test_a_knock_changes_nothing():
+def test_reachability_probe_has_no_effect():
     machine = Played()
     assert machine.say(2, Knock()) == [Here()]
     assert machine.takes(1, machine.state)
 
 
-def test_the_lease_is_renewed_only_by_who_may_run_resources():
+def test_only_an_owner_allowed_to_run_resources_renews_the_lease():
     machine = Played()
     machine.say(1, beat(10_000))
     assert machine.of(SetTimer) == [SetTimer(LEASE_TIMER, 10_000)]
@@ -142,13 +142,13 @@ def test_the_lease_is_renewed_only_by_who_may_run_resources():
     assert machine.say(3, claim("n2", 6, MAJORITY))[0].life == 8
 
 
-def test_one_that_hears_of_its_own_fencing_stops_everything():
+def test_node_stops_all_resources_when_notified_of_its_fencing():
     machine = Played()
     machine.say(1, Ordered((0, 0), WasFenced()))
     assert machine.of(EmptyExecutor)
 
 
-def test_a_stop_waits_until_the_cluster_lets_go():
+def test_shutdown_waits_for_release_by_the_cluster():
     machine = Played()
     machine.give(StopAsked())
     assert (machine.told(1), machine.of(EmptyExecutor)) == ([Stopping()], [])
@@ -160,7 +160,7 @@ def test_a_stop_waits_until_the_cluster_lets_go():
     assert machine.say(3, Knock()) == []
 
 
-def test_a_stop_in_maintenance_leaves_the_services_and_one_without_a_cluster_does_not():
+def test_shutdown_leaves_services_running_in_maintenance_but_not_without_a_cluster():
     kept, alone = Played(), Played()
     for machine in (kept, alone):
         assert machine.takes(1, machine.state)

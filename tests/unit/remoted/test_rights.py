@@ -1,4 +1,4 @@
-"""What a machine may ask, read and say, were it captured."""
+"""Limits on the requests, reads and reports of a compromised remote node."""
 
 import asyncio
 import pwd
@@ -57,7 +57,7 @@ def attribute(node, name, lifetime="reboot", value="1", **more):
         (asks.CleanupResource(1, "web"), "db7"),
     ],
 )
-def test_what_agents_need_is_carried_out_for_the_right_node(asked, node):
+def test_requests_needed_by_agents_apply_to_the_right_node(asked, node):
     assert authorise_remote_request(asked, "db7", CIB) == msgspec.structs.replace(asked, node=node)
 
 
@@ -85,7 +85,7 @@ def test_what_agents_need_is_carried_out_for_the_right_node(asked, node):
         asks.RunCommand(1, "n1", 1, ("true",), b"", 1),
     ],
 )
-def test_all_else_is_refused(asked):
+def test_all_other_requests_are_rejected(asked):
     assert isinstance(authorise_remote_request(asked, "db7", CIB), asks.Failed)
 
 
@@ -104,7 +104,7 @@ def option(name, set_id="redis_replication", more=""):
         (asks.CleanupResource(1, "cache"), "b-0"),
     ],
 )
-def test_a_container_has_the_rights_of_its_node_and_keeps_attributes_near_it(asked, node):
+def test_container_has_the_permissions_and_attribute_scope_of_its_node(asked, node):
     assert authorise_remote_request(asked, "db7", CIB, "b-0") == msgspec.structs.replace(asked, node=node)
 
 
@@ -125,11 +125,11 @@ def test_a_container_has_the_rights_of_its_node_and_keeps_attributes_near_it(ask
         (option("p_REPL_INFO", "x_replication"), ""),
     ],
 )
-def test_what_is_not_its_own_is_refused(asked, bundle):
+def test_requests_for_foreign_objects_are_rejected(asked, bundle):
     assert authorise_remote_request(asked, "db7", CIB, bundle).rc == 4
 
 
-def test_of_a_change_of_the_primary_only_the_value_is_taken():
+def test_only_the_value_of_a_primary_change_is_accepted():
     def taken(*words, bundle="", **more):
         return authorise_remote_request(option(*words, **more), "db7", CIB, bundle).requests[0].xml.decode()
 
@@ -140,7 +140,7 @@ def test_of_a_change_of_the_primary_only_the_value_is_taken():
     )
 
 
-def test_a_node_that_has_enough_attributes_gets_no_further_one(monkeypatch):
+def test_attributes_per_node_are_limited(monkeypatch):
     monkeypatch.setattr(remote_node_permissions, "ATTRIBUTES_MAX", 1)
     assert isinstance(authorise_remote_request(attribute("", "b"), "db7", CIB), asks.Failed)
     assert authorise_remote_request(attribute("db7", "a"), "db7", CIB) == attribute("db7", "a")
@@ -156,7 +156,7 @@ def test_secret_values_are_neither_read_nor_guessed():
 
 
 @pytest.mark.parametrize("value", ["rw,password=hush", "user=ann%hush", "https://ann:hush@example.org"])
-def test_nor_is_a_password_inside_of_a_value(value):
+def test_password_embedded_in_a_value_is_masked(value):
     document = Document.from_bytes(CIB.to_bytes().replace(b"10.0.0.1", value.encode()), "cib")
     assert b"hush" not in MaskedCib(lambda: document).read(Request("query"), "")
 
@@ -242,7 +242,7 @@ def said(**changes):
     return Results((done,))
 
 
-def test_what_an_executor_says_is_taken():
+def test_valid_executor_reports_are_accepted():
     assert decode_from_machine(msgspec.msgpack.encode(said())) == said()
     assert decode_from_machine(msgspec.msgpack.encode(said(resource="web@b-0"))) == said(resource="web@b-0")
     assert decode_from_machine(msgspec.msgpack.encode(Owned("a\nb\x00"))) == Owned("a b?")
@@ -260,6 +260,6 @@ def test_what_an_executor_says_is_taken():
         {"agent": AgentName("ocf", "pacemaker", "remote")},
     ],
 )
-def test_what_none_says_ends_the_link(changes):
+def test_invalid_executor_report_closes_the_connection(changes):
     with pytest.raises(ValueError, match=r"none of|too|no connection"):
         decode_from_machine(msgspec.msgpack.encode(said(**changes)))

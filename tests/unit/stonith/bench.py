@@ -1,4 +1,4 @@
-"""A fencer on n1 for tests, with what it asked for."""
+"""A test harness that runs a fencer on n1 and records its effects."""
 
 from dataclasses import dataclass, field
 

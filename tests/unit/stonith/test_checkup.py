@@ -1,4 +1,4 @@
-"""What is asked of fencing devices to know whether they would work, and what is made of their answers."""
+"""The queries that test whether fence devices would work, and the evaluation of their results."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def check(said: Said, members: tuple[str, ...] = NODES, **parameters: str) -> tu
     return asked, list(it.answers.values())
 
 
-def test_each_node_but_this_one_is_asked_about_under_the_device_s_name_for_it() -> None:
+def test_every_other_node_is_queried_by_its_mapped_name() -> None:
     asked, answers = check({"metadata": metadata("status")}, pcmk_host_map="n1:1;n2:2;n3:3")
     assert asked == ["metadata", "monitor", "status 2", "status 3"]
     assert answers == [
@@ -48,7 +48,7 @@ def test_each_node_but_this_one_is_asked_about_under_the_device_s_name_for_it() 
     ]
 
 
-def test_a_device_that_says_of_a_member_that_it_is_off_would_switch_something_else() -> None:
+def test_device_that_reports_a_live_member_as_off_fails() -> None:
     said: Said = {"metadata": metadata("status"), "status": (2, "")}
     _, (_, second, third) = check(said, members=("n1", "n2"), pcmk_host_list="n2 n3")
     assert (second.ok, second.text) == (
@@ -58,27 +58,27 @@ def test_a_device_that_says_of_a_member_that_it_is_off_would_switch_something_el
     assert (third.ok, third.text) == (True, "off"), "it is no member"
 
 
-def test_only_nodes_that_the_device_lists_are_asked_about() -> None:
+def test_only_listed_nodes_are_queried() -> None:
     said: Said = {"metadata": metadata("status", "list"), "list": (0, "n3,\nother,\n")}
     asked, answers = check(said)
     assert asked == ["metadata", "monitor", "list", "status n3"]
     assert [answer.target for answer in answers] == ["", "n3"]
 
 
-def test_where_the_device_is_to_say_whom_it_knows_an_error_means_that_it_does_not_reach_the_node() -> None:
+def test_status_error_in_a_host_check_means_the_node_is_not_covered() -> None:
     said: Said = {"metadata": metadata("status"), "status N2": (1, "no such plug")}
     assert [answer.target for answer in check(said)[1]] == ["", "n3"]
     named = check(said, pcmk_host_list="n2")[1][1]
     assert (named.target, named.ok, named.text) == ("N2", False, "no such plug (exit code 1)"), "it has to know it"
 
 
-def test_a_device_that_is_silent_is_asked_once() -> None:
+def test_unresponsive_device_is_queried_once() -> None:
     asked, (answer,) = check({"metadata": metadata("status"), "monitor": (None, "")}, pcmk_host_list="n2 n3")
     assert asked == ["metadata", "monitor"]
     assert (answer.ok, answer.text) == (False, "no answer in time")
 
 
-def test_an_agent_that_tells_no_states_is_as_good_as_its_monitor() -> None:
+def test_agent_without_status_is_checked_by_monitor() -> None:
     asked, answers = check({"metadata": metadata(), "monitor": (1, "refused")}, pcmk_host_list="n2")
     assert asked == ["metadata", "monitor"]
     assert [(answer.ok, answer.text) for answer in answers] == [

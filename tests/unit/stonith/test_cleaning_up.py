@@ -1,4 +1,4 @@
-"""What is over of the history can be forgotten, on all members and for good."""
+"""Completed entries can be permanently removed from the fencing history on all members."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def history() -> Bench:
     return bench
 
 
-def test_what_is_over_is_forgotten_everywhere_and_what_goes_on_stays() -> None:
+def test_cleanup_removes_completed_entries_everywhere_and_keeps_pending_ones() -> None:
     one, other = history(), Bench()
     other.give(PeerSaid("n1", ShareRecords(one.fencer.records())))
     run = one.run().run
@@ -42,14 +42,14 @@ def test_what_is_over_is_forgotten_everywhere_and_what_goes_on_stays() -> None:
     assert [record.state for record in one.fencer.records()] == ["success"]
 
 
-def test_one_node_can_be_cleaned_up_in_any_spelling() -> None:
+def test_cleanup_of_one_node_is_case_insensitive() -> None:
     bench = history()
     bench.give(FenceConfirmed(8, "n4", "admin", WALL))
     bench.give(HistoryCleaned("N3"))
     assert [record.target for record in bench.fencer.records()] == ["n4", "n2"]
 
 
-def test_a_member_that_was_away_does_not_bring_it_back_and_learns_of_it() -> None:
+def test_rejoining_member_applies_the_cleanup_instead_of_restoring_entries() -> None:
     bench = history()
     old = bench.fencer.records()
     bench.give(HistoryCleaned(""))
@@ -60,7 +60,7 @@ def test_a_member_that_was_away_does_not_bring_it_back_and_learns_of_it() -> Non
     assert message.cleaned, "though another of the old members tells the records"
 
 
-def test_a_member_of_the_first_release_reads_the_message_and_ours_reads_its() -> None:
+def test_history_message_is_compatible_with_the_first_release() -> None:
     new = msgspec.msgpack.encode(ShareRecords((), ("k",)))
     assert msgspec.msgpack.decode(new, type=OldShareRecords) == OldShareRecords(())
     old = msgspec.msgpack.encode(OldShareRecords(()))

@@ -1,4 +1,4 @@
-"""A device takes one action at a time, and one bad answer does not lose it."""
+"""Action limits per fence device, recovery from failed queries, and unfencing."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def test_actions_on_one_device_wait_for_each_other() -> None:
     assert SetTimer(f"fence:run:{bench.run().run}", Milliseconds(bench.now + 65_000)) in bench.out
 
 
-def test_a_limit_lets_more_run_and_a_negative_one_any_number() -> None:
+def test_action_limit_allows_concurrency_and_negative_means_unlimited() -> None:
     for limit, runs in (("2", 1), ("-1", 1), ("0", 0), ("many", 0)):
         bench = two_targets(pcmk_action_limit=limit)
         bench.ask("off", "n3", 2)
@@ -47,14 +47,14 @@ def test_other_devices_do_not_wait() -> None:
     assert bench.run().device == "b"
 
 
-def test_what_waits_goes_on_when_the_one_before_it_is_given_up() -> None:
+def test_queued_action_runs_when_its_predecessor_is_cancelled() -> None:
     bench = two_targets()
     bench.ask("off", "n3", 2)
     bench.confirm("n2")
     assert bench.run().parameters["port"] == "n3"
 
 
-def test_a_dead_executor_does_not_fail_what_it_never_ran() -> None:
+def test_executor_crash_does_not_fail_queued_actions() -> None:
     bench = two_targets(pcmk_off_retries="1")
     bench.give(FencerMembers(("n1",)))
     bench.ask("off", "n3", 2)
@@ -82,7 +82,7 @@ def test_after_a_failed_list_the_last_good_one_is_used() -> None:
         assert bench.run().action == "off", bad
 
 
-def test_without_a_good_list_the_device_is_asked_for_the_state_and_once_more() -> None:
+def test_failed_list_falls_back_to_status_with_a_retry() -> None:
     bench = listing()
     bench.answer(1)
     assert (bench.run().action, bench.run().parameters["port"]) == ("status", "n2")
@@ -100,13 +100,13 @@ def test_a_device_that_never_answers_is_given_up_with_the_reason() -> None:
     assert "asked by virt: Unable to connect" in done.reason
 
 
-def test_a_good_list_without_the_node_is_believed() -> None:
+def test_successful_list_without_the_node_is_trusted() -> None:
     bench = listing()
     bench.answer(0, "n3\n")
     assert [done.ok for done in bench.done()] == [False]
 
 
-def test_on_that_works_on_the_node_itself_only_is_run_there_and_nowhere_else() -> None:
+def test_on_target_action_runs_only_on_the_target() -> None:
     """fence_scsi would replace the key of the node where it runs by that of the other."""
     asker, target = Bench(), Bench(fencer=Fencer("n2", Largest()))
     for bench in (asker, target):
@@ -124,14 +124,14 @@ def test_on_that_works_on_the_node_itself_only_is_run_there_and_nowhere_else() -
     assert [(done.action, done.ok) for done in asker.done()] == [("on", True)]
 
 
-def test_a_switch_is_told_to_give_a_node_its_ports_back_by_another_one() -> None:
+def test_fabric_switch_is_unfenced_from_another_node() -> None:
     bench = Bench()
     bench.configure(static("san"), metadata=METADATA.replace('name="on"', 'name="on" automatic="1"'))
     bench.ask("on")
     assert bench.run().action == "on"
 
 
-def test_every_device_that_took_something_gives_it_back_whatever_the_levels_say() -> None:
+def test_unfencing_uses_every_device_regardless_of_topology() -> None:
     target = Bench(fencer=Fencer("n2", Largest()))
     target.configure(
         static("scsi-a"), static("scsi-b"), levels=(TopologyLevel("n2", 1, ("scsi-a",)),), metadata=ON_TARGET
@@ -159,7 +159,7 @@ def test_a_device_that_is_corrected_during_an_attempt_is_tried_as_soon_as_that_f
     assert [done.ok for done in bench.done()] == [False], "once for each change"
 
 
-def test_who_is_asked_instead_spares_the_target_as_long() -> None:
+def test_delegate_applies_the_same_fencing_delay() -> None:
     """priority-fencing-delay holds wherever the device is."""
     asker, helper = Bench(), Bench(fencer=Fencer("n3", Largest()))
     asker.configure()

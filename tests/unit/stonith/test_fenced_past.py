@@ -1,4 +1,4 @@
-"""What the lock manager may be told: a fencing counts for the failures before it, by this node's clock alone."""
+"""Fencing times reported to DLM. Fencing covers only earlier failures, as measured by the local clock."""
 
 import pytest
 from msgspec.structs import replace
@@ -26,7 +26,7 @@ def lost() -> LastFencingTimes:
     return past
 
 
-def test_a_fencing_counts_until_it_was_witnessed() -> None:
+def test_fencing_covers_failures_up_to_when_it_was_observed() -> None:
     past = lost()
     assert past.until("n2", at(11)) == 0
     past.recorded(RECORD, at(12))
@@ -36,13 +36,13 @@ def test_a_fencing_counts_until_it_was_witnessed() -> None:
 @pytest.mark.parametrize(
     "other", [{"state": FencingState.FAILED}, {"state": FencingState.PENDING}, {"action": "on"}, {"life": 4}]
 )
-def test_nothing_but_the_end_of_the_lost_life_counts(other) -> None:
+def test_only_fencing_of_the_lost_incarnation_is_reported(other) -> None:
     past = lost()
     past.recorded(replace(RECORD, **other), at(12))
     assert past.until("n2", at(13)) == 0
 
 
-def test_history_counts_only_until_its_life_was_seen_to_leave() -> None:
+def test_history_entry_covers_failures_up_to_the_observed_departure() -> None:
     past, new = lost(), LastFencingTimes("n1")
     new.members_changed({"n1": 1}, at(20))
     for each in (past, new):
@@ -50,7 +50,7 @@ def test_history_counts_only_until_its_life_was_seen_to_leave() -> None:
     assert (past.until("n2", at(30)), new.until("n2", at(30))) == (WALL + 10, 0)
 
 
-def test_a_fencing_that_made_the_node_fail_counts_until_that_is_noticed() -> None:
+def test_fencing_covers_the_failure_that_it_caused() -> None:
     past = LastFencingTimes("n1")
     past.members_changed({"n1": 1, "n2": 5}, at(0))
     past.recorded(RECORD, at(3))
@@ -58,7 +58,7 @@ def test_a_fencing_that_made_the_node_fail_counts_until_that_is_noticed() -> Non
     assert past.until("n2", at(11)) == WALL + 10
 
 
-def test_a_node_that_is_back_stays_fenced_of_its_failure_but_not_of_the_next() -> None:
+def test_fencing_covers_the_past_failure_of_a_rejoined_node_but_not_the_next() -> None:
     past = lost()
     past.recorded(RECORD, at(12))
     past.members_changed({"n1": 1, "n2": 6}, at(12))
@@ -67,7 +67,7 @@ def test_a_node_that_is_back_stays_fenced_of_its_failure_but_not_of_the_next() -
     assert past.until("n2", at(12)) == 0
 
 
-def test_who_was_away_does_not_know_when_a_life_left() -> None:
+def test_absent_node_does_not_know_departure_times() -> None:
     past = LastFencingTimes("n1")
     past.members_changed({"n1": 1, "n2": 5}, at(0))
     past.members_changed({"n1": 2}, at(100))
@@ -76,7 +76,7 @@ def test_who_was_away_does_not_know_when_a_life_left() -> None:
 
 
 @pytest.mark.parametrize("set_by", [-3600, 3600])
-def test_a_clock_that_is_set_makes_no_fencing_newer_than_a_later_failure(set_by: int) -> None:
+def test_clock_change_does_not_move_fencing_after_a_later_failure(set_by: int) -> None:
     past = lost()
     past.recorded(RECORD, at(12))
     assert 0 < past.until("n2", at(31, set_by)) < at(30, set_by).wall

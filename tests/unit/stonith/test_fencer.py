@@ -1,4 +1,4 @@
-"""The fencer: devices in turn, retries, delays, help of other members, and no success without a device's word."""
+"""The fencer's device order, retries, delays and delegation. Success always requires confirmation."""
 
 import pytest
 
@@ -22,7 +22,7 @@ from stonith.messages import FenceRecord, FencingState, ForwardRequest, ForwardR
 from tests.unit.stonith.bench import METADATA, NO_REBOOT, WALL, Bench, Largest, static
 
 
-def test_a_device_that_says_so_makes_the_request_succeed() -> None:
+def test_device_success_completes_the_request() -> None:
     bench = Bench()
     bench.configure(static("ipmi", ip="10.0.0.2"))
     bench.ask()
@@ -33,7 +33,7 @@ def test_a_device_that_says_so_makes_the_request_succeed() -> None:
     assert [(r.state, r.device) for r in bench.fencer.records("n2")] == [("success", "ipmi")]
 
 
-def test_a_failing_device_is_tried_again_then_the_next_one_has_its_turn() -> None:
+def test_failing_device_is_retried_before_the_next_device() -> None:
     bench = Bench()
     bench.configure(static("second"), static("first", priority="5"))
     bench.ask()
@@ -58,7 +58,7 @@ def test_a_member_whose_controller_was_restarted_is_asked_again() -> None:
     assert request in bench.sent()
 
 
-def test_when_all_fails_here_other_members_are_asked_and_then_the_reason_is_told() -> None:
+def test_local_failure_is_delegated_before_the_reason_is_reported() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_off_retries="1"))
     bench.ask()
@@ -103,7 +103,7 @@ def test_an_agent_that_did_not_end_is_a_failure() -> None:
     assert [done.ok for done in bench.done()] == [False]
 
 
-def test_success_that_comes_after_the_outcome_was_told_is_ignored() -> None:
+def test_success_after_the_result_was_reported_is_ignored() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_off_retries="1"))
     bench.give(FencerMembers(("n1", "n2")))
@@ -117,7 +117,7 @@ def test_success_that_comes_after_the_outcome_was_told_is_ignored() -> None:
     assert [r.state for r in bench.fencer.records()] == ["failed"]
 
 
-def test_a_dead_executor_means_failure_of_what_it_ran() -> None:
+def test_executor_crash_fails_running_actions() -> None:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.ask()
@@ -126,7 +126,7 @@ def test_a_dead_executor_means_failure_of_what_it_ran() -> None:
     assert not bench.done()
 
 
-def test_equal_requests_share_one_action_and_every_asker_is_answered() -> None:
+def test_identical_requests_share_one_action_and_all_get_replies() -> None:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.ask(number=1)
@@ -158,7 +158,7 @@ def test_a_device_that_cannot_reboot_is_switched_off_and_stays_so() -> None:
     assert [done.ok for done in bench.done()] == [True]
 
 
-def test_pcmk_reboot_action_replaces_the_agents_word() -> None:
+def test_pcmk_reboot_action_overrides_the_agent_action() -> None:
     bench = Bench()
     bench.configure(static("pdu", pcmk_reboot_action="cycle"), metadata=NO_REBOOT)
     bench.ask("reboot")
@@ -178,7 +178,7 @@ def test_all_devices_of_a_level_have_to_succeed_and_reboot_is_off_for_all_first(
     assert bench.done()[0].device == "psu1,psu2"
 
 
-def test_a_level_that_fails_gives_way_to_the_next() -> None:
+def test_failed_level_falls_back_to_the_next() -> None:
     bench = Bench()
     levels = (TopologyLevel("n2", 1, ("psu1", "psu2")), TopologyLevel("n2", 2, ("ipmi",)))
     bench.configure(static("ipmi"), static("psu1"), static("psu2", pcmk_off_retries="1"), levels=levels)
@@ -220,7 +220,7 @@ def test_a_delay_passes_before_the_agent_runs() -> None:
 
 
 @pytest.mark.parametrize("exit_code", [0, 1, 2])
-def test_a_head_start_ends_at_once_where_the_target_is_off(exit_code: int) -> None:
+def test_two_node_delay_ends_immediately_if_the_target_is_off(exit_code: int) -> None:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.give(FenceRequested(1, "n2", "off", 60_000, "crmd", WALL, head_start_ms=5000))
@@ -234,7 +234,7 @@ def test_a_head_start_ends_at_once_where_the_target_is_off(exit_code: int) -> No
     assert bench.done()[0].ok
 
 
-def test_a_device_with_a_delay_of_its_own_gives_no_head_start() -> None:
+def test_device_delay_replaces_the_two_node_delay() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_delay_base="0s"))
     bench.give(FenceRequested(1, "n2", "off", 60_000, "crmd", WALL, head_start_ms=5000))
@@ -258,7 +258,7 @@ def test_the_delay_of_a_later_level_passes_before_that_level() -> None:
 @pytest.mark.parametrize(
     ("delay", "first"), [({}, ("ipmi", "status")), ({"pcmk_delay_base": "5s"}, ("kdump", "off"))], ids=["none", "own"]
 )
-def test_a_head_start_goes_by_the_device_behind_one_that_only_listens(delay, first) -> None:
+def test_two_node_delay_uses_the_device_after_a_passive_one(delay, first) -> None:
     bench = Bench()
     levels = (TopologyLevel("n2", 1, ("kdump",)), TopologyLevel("n2", 2, ("ipmi",)))
     bench.configure(Device("kdump", "fence_kdump", {"pcmk_host_list": "n2"}), static("ipmi", **delay), levels=levels)
@@ -266,14 +266,14 @@ def test_a_head_start_goes_by_the_device_behind_one_that_only_listens(delay, fir
     assert (bench.run().device, bench.run().action) == first
 
 
-def test_without_devices_the_reason_says_so() -> None:
+def test_missing_devices_are_given_as_the_reason() -> None:
     bench = Bench()
     bench.ask()
     (done,) = bench.done()
     assert (done.ok, done.reason) == (False, "no fencing device is configured")
 
 
-def test_a_node_asks_another_member_to_fence_itself() -> None:
+def test_node_delegates_its_own_fencing() -> None:
     bench = Bench()
     bench.configure(static("ipmi", "n1"))
     bench.ask("reboot", "n1")
@@ -283,7 +283,7 @@ def test_a_node_asks_another_member_to_fence_itself() -> None:
     assert bench.done() == [FencingDone(1, "n1", "reboot", True, "ipmi", "n2", "")]
 
 
-def test_a_member_that_leaves_while_it_was_asked_is_replaced_by_the_next() -> None:
+def test_departed_delegate_is_replaced() -> None:
     bench = Bench()
     bench.configure()
     bench.ask("off", "n1")
@@ -292,7 +292,7 @@ def test_a_member_that_leaves_while_it_was_asked_is_replaced_by_the_next() -> No
     assert send.to == ("n3",)
 
 
-def test_what_a_member_was_asked_is_asked_again_in_a_new_view() -> None:
+def test_delegated_request_is_resent_in_a_new_view() -> None:
     """A message ends with the view that it was sent in; the patience for a member is more than three minutes."""
     bench = Bench()
     bench.configure()
@@ -315,7 +315,7 @@ def test_a_request_that_comes_again_is_carried_out_once_and_answered_again() -> 
     assert not bench.runs()
 
 
-def test_an_answer_to_an_earlier_life_of_the_controller_counts_for_nothing() -> None:
+def test_reply_to_a_previous_controller_is_ignored() -> None:
     """The first request of each life would otherwise be mistaken for that of another: a node would count as fenced."""
     before, bench = Bench(), Bench(fencer=Fencer("n1", Largest(), life=2))
     keys = []
@@ -329,14 +329,14 @@ def test_an_answer_to_an_earlier_life_of_the_controller_counts_for_nothing() -> 
     assert bench.done() == []
 
 
-def test_we_refuse_to_fence_ourselves_for_others() -> None:
+def test_delegated_request_to_fence_the_local_node_is_rejected() -> None:
     bench = Bench()
     bench.configure(static("ipmi", "n1"))
     bench.give(PeerSaid("n2", ForwardRequest("n2.4", "n1", "off", 1000, "crmd")))
     assert bench.sent() == [SendFencer(("n2",), ForwardResult("n2.4", False, "", "a node cannot fence itself"))]
 
 
-def test_two_members_that_ask_each_other_do_not_wait_for_each_other() -> None:
+def test_mutual_delegation_does_not_deadlock() -> None:
     bench = Bench()
     bench.configure()
     bench.ask("off", "n2")
@@ -346,7 +346,7 @@ def test_two_members_that_ask_each_other_do_not_wait_for_each_other() -> None:
     assert not send.message.ok
 
 
-def test_a_persons_word_ends_what_is_going_on() -> None:
+def test_manual_confirmation_completes_pending_fencing() -> None:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.ask()
@@ -356,7 +356,7 @@ def test_a_persons_word_ends_what_is_going_on() -> None:
     assert KillAgent(run) in bench.out
 
 
-def test_nobodys_word_makes_a_member_that_is_heard_count_as_down() -> None:
+def test_manual_confirmation_of_a_live_member_is_rejected() -> None:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.give(FenceConfirmed(9, "N2", "admin", WALL))
@@ -394,7 +394,7 @@ def record(origin: str, key: str = "k") -> FenceRecord:
     )
 
 
-def test_what_a_lost_member_had_asked_for_does_not_stay_pending() -> None:
+def test_request_from_a_lost_member_does_not_stay_pending() -> None:
     bench = Bench()
     bench.configure()
     bench.give(PeerSaid("n3", ShareRecords((record("n3"),))))
@@ -403,7 +403,7 @@ def test_what_a_lost_member_had_asked_for_does_not_stay_pending() -> None:
     assert [r.state for r in bench.fencer.records()] == ["failed"]
 
 
-def test_what_our_own_earlier_life_had_asked_for_is_closed() -> None:
+def test_request_from_the_previous_local_controller_is_closed() -> None:
     bench = Bench()
     bench.configure()
     bench.give(PeerSaid("n3", ShareRecords((record("n1"),))))

@@ -1,4 +1,4 @@
-"""Whatever happens in whatever order: one answer for each request, and no success without a reason to believe it."""
+"""For any order of events, each fencing request gets one reply, and every success is justified."""
 
 import random
 

@@ -1,4 +1,4 @@
-"""Which nodes a device can fence, and what its agent is told."""
+"""The nodes that a device can fence, and the parameters that its agent receives."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def device(**parameters: str) -> Device:
 
 
 @pytest.mark.parametrize("text", ["n1 n2", "n1,n2", "n1;n2", " n1,\tn2\n"])
-def test_a_host_list_may_be_separated_by_anything_people_use(text: str) -> None:
+def test_host_list_accepts_all_common_separators(text: str) -> None:
     assert parse_host_list(text) == ("n1", "n2")
 
 
@@ -46,17 +46,17 @@ def test_a_device_with_a_list_of_hosts_is_not_asked_for_one() -> None:
     assert host_check(device(pcmk_host_check="none", pcmk_host_list="n1"), metadata) == "none"
 
 
-def test_an_agent_without_list_is_asked_for_the_state_and_one_without_both_fences_anybody() -> None:
+def test_host_check_falls_back_from_list_to_status_to_none() -> None:
     assert host_check(device(), FenceAgentMetadata(("off", "status"), ())) == "status"
     assert host_check(device(), ASSUMED) == "none"
 
 
-def test_a_name_of_the_map_counts_as_listed() -> None:
+def test_name_in_the_host_map_is_treated_as_listed() -> None:
     assert in_static_list(device(pcmk_host_map="n2:7"), "n2")
     assert not in_static_list(device(pcmk_host_list="n1"), "n2")
 
 
-def test_the_agent_gets_its_own_parameters_and_the_victim_under_the_devices_name() -> None:
+def test_agent_gets_its_parameters_and_the_mapped_target_name() -> None:
     it = device(ip="10.0.0.9", pcmk_host_map="n2:outlet7", pcmk_off_timeout="9s", priority="3")
     assert agent_parameters(it, parse_metadata(AGENT), "n2") == {"ip": "10.0.0.9", "nodename": "n2", "plug": "outlet7"}
 
@@ -79,6 +79,6 @@ def test_a_configured_plug_is_kept_and_none_leaves_it_out() -> None:
         ("x" * (1024 * 1024 + 1), "longer than"),
     ],
 )
-def test_metadata_that_is_none_is_refused_with_the_reason(text: str, expected: str) -> None:
+def test_invalid_metadata_is_rejected_with_the_reason(text: str, expected: str) -> None:
     with pytest.raises(MetadataError, match=expected):
         parse_metadata(text)

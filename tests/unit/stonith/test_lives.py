@@ -1,4 +1,4 @@
-"""A node that is back: which of its lives is meant, which one a device ended, and whether anything is left to do."""
+"""Fencing a node that restarts meanwhile: the incarnation that was targeted and the one that was fenced."""
 
 from ipc.timers import SetTimer, TimerFired
 from stonith.device import TopologyLevel
@@ -21,7 +21,7 @@ def view(*members: str, life: int) -> FencerMembers:
     return FencerMembers(members, (("n1", 1), ("n2", life), ("n3", 1)))
 
 
-def test_a_node_that_is_back_in_a_new_life_before_a_device_began_is_not_fenced() -> None:
+def test_node_that_restarted_before_the_device_began_is_not_fenced() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_delay_base="8s"))
     bench.give(view("n1", "n3", life=4))
@@ -37,7 +37,7 @@ def test_a_node_that_is_back_in_a_new_life_before_a_device_began_is_not_fenced()
     assert not bench.runs()
 
 
-def test_what_a_person_wants_fenced_is_fenced_in_whatever_life() -> None:
+def test_manual_fencing_applies_to_any_incarnation() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_delay_base="8s"))
     bench.give(view("n1", "n3", life=4))
@@ -50,7 +50,7 @@ def test_what_a_person_wants_fenced_is_fenced_in_whatever_life() -> None:
     assert [(done.id, done.life) for done in bench.done()] == [(1, 5), (2, 5)], "it was there when the device began"
 
 
-def test_a_success_ends_the_life_that_was_known_when_the_device_began() -> None:
+def test_success_applies_to_the_incarnation_known_when_the_device_began() -> None:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.give(view("n1", "n3", life=4))
@@ -62,7 +62,7 @@ def test_a_success_ends_the_life_that_was_known_when_the_device_began() -> None:
     assert [(done.ok, done.life) for done in bench.done()] == [(True, 4)]
 
 
-def test_a_new_life_is_not_taken_for_dead_by_a_reset_that_had_begun_before_it() -> None:
+def test_new_incarnation_is_not_considered_fenced_by_an_earlier_reset() -> None:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.give(view("n1", "n3", life=4))
@@ -78,7 +78,7 @@ def test_a_new_life_is_not_taken_for_dead_by_a_reset_that_had_begun_before_it() 
     assert [(done.id, done.life) for done in bench.done()] == [(2, 5)]
 
 
-def test_a_success_for_a_member_that_is_gone_is_told_here() -> None:
+def test_success_for_a_departed_requester_is_reported_locally() -> None:
     """The DC on which a stop failed has itself fenced, and can't hear the answer."""
     bench = Bench()
     bench.configure(static("ipmi"))
@@ -90,7 +90,7 @@ def test_a_success_for_a_member_that_is_gone_is_told_here() -> None:
     assert bench.done() == [FencingDone(0, "n2", "off", True, "ipmi", "n1", "", 4)]
 
 
-def test_a_request_for_a_life_that_is_over_is_refused_and_given_to_nobody_else() -> None:
+def test_request_for_a_past_incarnation_is_rejected_and_not_delegated() -> None:
     asked = Bench()
     asked.configure(static("ipmi"))
     asked.give(view("n1", "n2", "n3", life=5))
@@ -111,7 +111,7 @@ def test_a_request_for_a_life_that_is_over_is_refused_and_given_to_nobody_else()
     assert not [send for send in asking.sent() if isinstance(send.message, ForwardRequest)]
 
 
-def test_a_device_whose_answer_is_lost_may_act_until_its_time_is_over() -> None:
+def test_device_with_a_lost_result_may_act_until_its_timeout() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_off_retries="1"))
     bench.give(view("n1", "n3", life=4))
@@ -126,7 +126,7 @@ def test_a_device_whose_answer_is_lost_may_act_until_its_time_is_over() -> None:
     assert not bench.fencer.resets
 
 
-def test_a_reset_by_another_member_does_not_end_what_a_lost_agent_may_still_do() -> None:
+def test_lost_agent_may_still_act_after_another_member_fenced_the_target() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_reboot_retries="1"))
     bench.give(view("n1", "n2", "n3", life=4))
@@ -140,7 +140,7 @@ def test_a_reset_by_another_member_does_not_end_what_a_lost_agent_may_still_do()
     assert not bench.fencer.resets
 
 
-def test_a_node_that_reads_of_its_own_end_says_so_in_the_life_that_is_meant_alone() -> None:
+def test_node_reports_its_own_fencing_only_in_the_targeted_incarnation() -> None:
     """A device that switches another machine says that it was done; the others start what runs here."""
     asker = Bench()
     asker.configure(static("ipmi"))
@@ -158,7 +158,7 @@ def test_a_node_that_reads_of_its_own_end_says_so_in_the_life_that_is_meant_alon
         assert not target.out, "it is said once"
 
 
-def test_a_node_that_asked_for_its_own_reset_and_still_runs_says_so_too() -> None:
+def test_node_that_survives_its_own_fencing_request_reports_it() -> None:
     bench = Bench()
     bench.configure(static("ipmi", "n1"))
     bench.give(view("n1", "n2", "n3", life=4))
@@ -167,7 +167,7 @@ def test_a_node_that_asked_for_its_own_reset_and_still_runs_says_so_too() -> Non
     assert [effect for effect in bench.out if isinstance(effect, FencedAlive)]
 
 
-def test_the_last_try_of_the_last_supply_ends_the_life_that_is_there_when_it_begins():
+def test_last_attempt_on_the_last_power_supply_determines_the_fenced_incarnation():
     bench = Bench()
     bench.configure(static("a"), static("b"), levels=(TopologyLevel("n2", 1, ("a", "b")),))
     bench.give(view("n1", "n3", life=4))
@@ -180,7 +180,7 @@ def test_the_last_try_of_the_last_supply_ends_the_life_that_is_there_when_it_beg
     assert [(done.ok, done.life) for done in bench.done()] == [(True, 5)]
 
 
-def test_a_life_that_was_ended_while_another_request_waited_is_ended_for_both():
+def test_fenced_incarnation_also_satisfies_a_queued_request():
     bench = Bench()
     bench.configure(static("a"), static("b"), levels=(TopologyLevel("n2", 1, ("a", "b")),))
     bench.give(view("n1", "n3", life=4))
@@ -216,7 +216,7 @@ def test_a_reset_that_waits_for_its_device_has_not_begun() -> None:
     assert [(done.id, done.ok) for done in bench.done()] == [(2, False)]
 
 
-def test_a_node_that_came_back_while_its_device_was_busy_is_what_the_device_resets() -> None:
+def test_node_that_rejoined_while_the_device_was_busy_is_fenced_in_its_new_incarnation() -> None:
     bench = both_at_one_device()
     first = bench.run()
     bench.ask(target="n2", number=2)

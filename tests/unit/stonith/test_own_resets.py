@@ -1,4 +1,4 @@
-"""Nodes that reset themselves: waited for last of all, and as long as it takes for certain."""
+"""Watchdog fencing is the last resort, and succeeds only after the target has certainly reset itself."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def strike(made: Bench, at: int) -> list[FencingDone]:
 @pytest.mark.parametrize(
     ("configured_ms", "after_ms"), [(-1, 2 * WATCHDOG_MS), (30_000, 30_000), (3000, 2 * WATCHDOG_MS)]
 )
-def test_a_lost_node_is_down_after_twice_its_watchdogs_time_or_longer(configured_ms: int, after_ms: int) -> None:
+def test_lost_node_is_down_after_at_least_twice_its_watchdog_timeout(configured_ms: int, after_ms: int) -> None:
     """A shorter time in the configuration is not believed."""
     made = bench(watchdog_ms=configured_ms)
     made.ask("reboot")
@@ -94,7 +94,7 @@ def test_devices_are_tried_first() -> None:
     ],
     ids=["not armed, or of an older release", "an earlier life", "two nodes, or no majority", "not named", "off"],
 )
-def test_a_node_that_may_run_on_does_not_count_as_down(changes: dict, reason: str) -> None:
+def test_node_that_may_still_run_is_not_considered_down(changes: dict, reason: str) -> None:
     made = bench(**changes)
     made.ask("reboot")
     (done,) = made.done()
@@ -102,7 +102,7 @@ def test_a_node_that_may_run_on_does_not_count_as_down(changes: dict, reason: st
     assert reason in done.reason
 
 
-def test_who_is_back_has_not_reset_itself() -> None:
+def test_returning_node_is_not_considered_self_fenced() -> None:
     made = bench()
     made.ask("reboot")
     together = OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),))
@@ -121,14 +121,14 @@ def test_a_node_that_restarts_before_the_watchdog_timeout_is_reported_as_restart
     assert "it restarted and rejoined" in done.reason
 
 
-def test_a_majority_that_falls_apart_does_not_wait_on() -> None:
+def test_wait_is_abandoned_when_the_majority_is_lost() -> None:
     made = bench()
     made.ask("reboot")
     made.give(OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),)))
     assert [done.ok for done in made.done()] == [False]
 
 
-def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
+def test_reachable_node_is_asked_to_reset_itself() -> None:
     made = bench()
     made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),)))
     made.ask("reboot")
@@ -152,7 +152,7 @@ def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
     assert [done.ok for done in strike(made, 9000 + 2 * WATCHDOG_MS)] == [True]
 
 
-def test_another_member_waits_for_the_reset_of_the_one_that_asked_for_its_own() -> None:
+def test_peer_waits_for_the_watchdog_of_a_node_that_requested_its_own_fencing() -> None:
     """A DC on which a stop failed can't tell the outcome: whoever is DC by then hears it of the member."""
     made = bench()
     made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),)))
@@ -164,7 +164,7 @@ def test_another_member_waits_for_the_reset_of_the_one_that_asked_for_its_own() 
     assert [(done.id, done.ok, done.life) for done in strike(made, 60_000)] == [(0, True, 7)]
 
 
-def test_of_a_third_ones_request_that_one_waits_itself() -> None:
+def test_watchdog_wait_for_a_third_node_is_left_to_the_requester() -> None:
     made = bench()
     made.give(
         FencerMembers(("n1", "n3"), LIVES), OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, Milliseconds(1)),))

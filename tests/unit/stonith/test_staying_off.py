@@ -1,5 +1,8 @@
-"""No device is switched on again that has to stay off: the victim would have its disks back while its services start
-elsewhere. What the agents declare is what Debian's fence-agents print."""
+"""Fencing never switches a device back on if it must stay off.
+
+Otherwise the target would regain access to its disks while its services start elsewhere. The agent metadata in these
+tests matches Debian's fence-agents.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ def test_a_device_without_reboot_is_only_switched_off(actions: str) -> None:
     assert reboot(("a", described(actions), {}), ("b", described(POWER), {})) == "off:a off:b on:b"
 
 
-def test_on_that_is_unfencing_is_no_part_of_fencing_even_where_the_agent_can_reboot() -> None:
+def test_unfencing_action_is_not_used_for_fencing_even_if_the_agent_can_reboot() -> None:
     assert reboot(("a", described(OLD_SCSI), {}), ("b", described(POWER), {})) == "off:a off:b on:b"
 
 
@@ -50,7 +53,7 @@ def test_a_custom_reboot_still_ends_with_on_in_a_level() -> None:
     assert reboot(("a", described(POWER), cycles), ("b", described(POWER), cycles)) == "off:a off:b on:a on:b"
 
 
-def test_what_an_unknown_agent_switched_off_stays_off() -> None:
+def test_device_with_an_unknown_agent_stays_off() -> None:
     """Its `on` may be unfencing."""
     assert reboot(("a", ASSUMED, {}), ("b", ASSUMED, {})) == "off:a off:b"
 
@@ -59,5 +62,5 @@ def test_what_an_unknown_agent_switched_off_stays_off() -> None:
     ("flag", "expected"), [('automatic="0"', False), ('automatic="true"', True), ('required="yes"', True), ("", False),
                            ('automatic="perhaps"', True)]
 )  # fmt: skip
-def test_flags_of_on_are_read_as_agents_write_them(flag: str, expected: bool) -> None:
+def test_flags_of_the_on_action_are_parsed(flag: str, expected: bool) -> None:
     assert described(f'<action name="on" {flag}/><action name="off"/>').on_is_unfencing is expected

@@ -52,7 +52,7 @@ def test_both_power_supplies_are_switched_off_however_the_level_names_the_node(t
     assert steps(target) == ["off a", "off b"]
 
 
-def test_a_level_means_nodes_that_are_not_configured_yet() -> None:
+def test_level_matches_nodes_that_are_not_yet_configured() -> None:
     for target in ('target="n3"', 'target-pattern="^n"'):
         assert steps(target, victim="n3") == ["off a", "off b"]
 
@@ -61,7 +61,7 @@ def test_a_level_without_a_usable_index_still_needs_all_its_devices() -> None:
     assert steps('target="n2"', index="first") == ["off a", "off b"]
 
 
-def test_levels_that_name_a_node_go_before_those_that_mean_it_otherwise() -> None:
+def test_levels_that_name_a_node_take_precedence() -> None:
     named, by_pattern, by_attribute = (
         TopologyLevel("N2", 2, ("a", "b")),
         TopologyLevel("^n", 1, ("c",), "pattern"),
@@ -73,7 +73,7 @@ def test_levels_that_name_a_node_go_before_those_that_mean_it_otherwise() -> Non
     assert levels_for("m1", levels) is None
 
 
-def test_a_pattern_that_cannot_be_read_blocks_fencing_by_single_devices_and_says_so() -> None:
+def test_invalid_pattern_blocks_single_device_fencing_with_a_reason() -> None:
     broken = TopologyLevel("n[2", 1, ("a", "b"), "pattern")
     bench = Bench()
     bench.give(FencerMembers(("n1",)))
@@ -88,7 +88,7 @@ def test_a_pattern_that_cannot_be_read_blocks_fencing_by_single_devices_and_says
     assert re.search(reason, done.reason)
 
 
-def test_a_pattern_that_cannot_be_read_does_not_block_nodes_with_levels_of_their_own() -> None:
+def test_invalid_pattern_does_not_block_nodes_with_their_own_levels() -> None:
     own = TopologyLevel("n2", 1, ("a",))
     assert levels_for("n2", (TopologyLevel("n[2", 1, ("a", "b"), "pattern"), own)) == [own]
 
@@ -101,7 +101,7 @@ def test_a_pattern_that_cannot_be_read_does_not_block_nodes_with_levels_of_their
         {"pcmk_host_list": "N2", "pcmk_host_check": "Static-List"},
     ],
 )
-def test_devices_know_a_node_in_any_spelling(parameters: dict[str, str]) -> None:
+def test_device_host_matching_is_case_insensitive(parameters: dict[str, str]) -> None:
     bench = Bench()
     bench.configure(Device("a", "fence_lab", parameters))
     bench.ask("off")
@@ -124,5 +124,5 @@ def test_a_node_does_not_fence_itself_under_another_spelling() -> None:
     assert bench.sent()[-1].to == ("n2",)
 
 
-def test_a_delay_belongs_to_a_node_in_any_spelling() -> None:
+def test_per_node_delay_is_case_insensitive() -> None:
     assert static("a", pcmk_delay_base="n1:1s;N2:5s").delay_base_ms("n2") == 5000

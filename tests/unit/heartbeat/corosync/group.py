@@ -1,4 +1,4 @@
-"""Cores in a group in which a test says what Corosync says, and when. Children, disks and messages take no time."""
+"""A group of cores whose Corosync events the test controls. Child processes, disks and messages take no time."""
 
 from collections import deque
 

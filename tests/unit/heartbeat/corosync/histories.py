@@ -1,4 +1,4 @@
-"""Cores alone on the played Corosync: the machines and faults of a seed, and children that only talk."""
+"""Seeded fault schedules for cores on simulated Corosync, with fake child processes."""
 
 import random
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Messages between controllers: each in its view, in its sender's order, and the long ones beside the group."""
+"""Messages are delivered in the view in which they were sent, in FIFO order. Large messages use a TCP stream."""
 
 from heartbeat.corosync.message_delivery import LINK_WAIT_MS
 from heartbeat.corosync.messages import Carried
@@ -7,7 +7,7 @@ from tests.unit.heartbeat.corosync.group import DEADTIME_MS, PAYLOAD_BYTES, Grou
 LONG = bytes(range(256)) * 2
 
 
-def test_a_message_is_for_those_that_it_names_and_never_for_its_sender():
+def test_message_reaches_only_its_recipients_and_never_its_sender():
     group = Group()
     group["n1"].send(b"all")
     group["n1"].send(b"two", "n2")
@@ -38,7 +38,7 @@ def test_a_message_of_a_view_that_is_not_installed_yet_waits_for_it():
     assert group["n2"].payloads == [b"early"]
 
 
-def test_nothing_is_delivered_behind_a_gap_and_the_view_ends():
+def test_gap_stops_delivery_and_ends_the_view():
     group = Group()
     before = group["n1"].core.view
     group.loses = lambda _, receiver, message: receiver.name == "n2" and getattr(message, "payload", None) == b"2"
@@ -50,7 +50,7 @@ def test_nothing_is_delivered_behind_a_gap_and_the_view_ends():
     assert group["n1"].change == ((), ())
 
 
-def test_a_long_message_goes_by_a_stream_and_keeps_its_place():
+def test_large_message_uses_a_stream_and_stays_in_order():
     group = Group(2)
     group.link(*group)
     for payload in (b"before", LONG, b"after"):
@@ -64,7 +64,7 @@ def test_a_long_message_goes_by_a_stream_and_keeps_its_place():
     assert [each.payload for each in group["n1"].said(Carried)] == [b"before", b"", b"after"]
 
 
-def test_it_waits_a_moment_for_a_stream_and_goes_in_pieces_where_none_comes():
+def test_large_message_is_fragmented_if_no_stream_connects():
     group = Group()
     group.link(group["n1"], group["n2"])
     group["n1"].send(LONG)
@@ -76,7 +76,7 @@ def test_it_waits_a_moment_for_a_stream_and_goes_in_pieces_where_none_comes():
     assert max(len(each.payload) for each in group["n1"].said(Carried)) == PAYLOAD_BYTES
 
 
-def test_a_stream_that_brings_nothing_ends_the_view_and_costs_nobody_its_membership():
+def test_stalled_stream_ends_the_view_without_excluding_a_member():
     group = Group(2)
     group.link(*group)
     before, group.streams_flow = group["n1"].core.view, False

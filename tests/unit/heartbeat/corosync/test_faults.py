@@ -1,4 +1,4 @@
-"""Random histories of cores alone, on the played Corosync."""
+"""Random fault schedules for the membership cores on simulated Corosync."""
 
 import pytest
 
@@ -10,5 +10,5 @@ HISTORIES = 2000 if FULL else 25
 
 @pytest.mark.slow
 @pytest.mark.timeout(0)
-def test_random_histories_keep_the_promises_and_end_in_one_view():
+def test_random_faults_preserve_the_invariants_and_converge_to_one_view():
     assert sum(live_through(number)["views"] for number in range(HISTORIES)) > 10 * HISTORIES

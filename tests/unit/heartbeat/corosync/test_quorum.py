@@ -1,4 +1,4 @@
-"""`quorate` is votequorum's word for the view's ring; who may write is decided above it."""
+"""A view takes its quorum from votequorum's result for the same ring. Write quorum is computed separately."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def worth(node):
     return node.core.quorum.quorate, node.core.quorum.config_writes
 
 
-def test_a_view_waits_for_the_word_of_its_own_ring():
+def test_view_waits_for_the_quorum_result_of_its_ring():
     group = Group()
     ring = group.ring(1, quorate=None)
     assert group["n1"].names == "n1 n2 n3"
@@ -23,14 +23,14 @@ def test_a_view_waits_for_the_word_of_its_own_ring():
     assert (group["n1"].names, group["n1"].told(ViewInstalled)[-1].quorum.quorate) == ("n1", False)
 
 
-def test_a_word_that_never_comes_is_no():
+def test_missing_quorum_result_means_no_quorum():
     group = Group()
     group.ring(1, 2, quorate=None)
     group.run(3 * TOKEN_MS)
     assert (group["n1"].names, *worth(group["n1"])) == ("n1 n2", False, False)
 
 
-def test_a_no_for_a_later_ring_counts_at_once_and_a_yes_does_not():
+def test_later_ring_revokes_quorum_immediately_but_does_not_grant_it():
     node = Group()["n1"]
     node.give(QuorumSaid(RingId(8, 1), quorate=False))
     assert not node.told(QuorumChanged)[-1].quorum.quorate
@@ -38,14 +38,14 @@ def test_a_no_for_a_later_ring_counts_at_once_and_a_yes_does_not():
     assert worth(node) == (False, False)
 
 
-def test_quorum_comes_and_goes_within_a_ring():
+def test_quorum_can_change_within_a_ring():
     group = Group()
     for quorate in (False, True):
         group.votequorum(group.rings[1], quorate=quorate)
     assert [each.quorum.quorate for each in group["n1"].told(QuorumChanged)] == [False, True]
 
 
-def test_quorum_that_a_node_brings_waits_for_its_daemon():
+def test_quorum_from_a_joining_node_waits_for_its_daemon():
     group = Group()
     group.dies(group["n2"])
     group.ring(1, quorate=False)
@@ -67,7 +67,7 @@ def test_quorum_that_a_node_brings_waits_for_its_daemon():
         pytest.param(4, [(1, 2), (1,), (1, 2)], False, id="a half that has grown from fewer"),
     ],
 )
-def test_who_may_write_among_those_with_quorum(size, rings, writes):
+def test_write_quorum_of_quorate_partitions(size, rings, writes):
     group = Group(size)
     for ring in rings:
         for number in set(range(1, size + 1)) - set(ring):
@@ -76,7 +76,7 @@ def test_who_may_write_among_those_with_quorum(size, rings, writes):
     assert worth(group["n1"]) == (True, writes)
 
 
-def test_a_half_that_was_without_quorum_for_a_moment_does_not_write():
+def test_half_that_briefly_lost_quorum_cannot_write():
     group = Group(4)
     ring = group.ring(1, 2, quorate=None, flush=False)
     for quorate in (False, True):
@@ -85,7 +85,7 @@ def test_a_half_that_was_without_quorum_for_a_moment_does_not_write():
     assert worth(group["n1"]) == (True, False)
 
 
-def test_one_of_two_does_not_write_in_a_new_life():
+def test_one_of_two_nodes_cannot_write_in_a_new_incarnation():
     group = Group(2)
     group.ring(1)
     group["n1"].give(Paused(TOKEN_MS + 1))
@@ -101,13 +101,13 @@ def test_one_of_two_is_undisputed_unless_both_have_quorum(two_node):
 
 
 @pytest.mark.parametrize(("members", "told", "writes"), [("ab", 2, True), ("ab", 1, False), ("a", 2, False)])
-def test_the_dc_of_a_half_writes_only_with_all_of_it(members, told, writes):
+def test_dc_of_a_half_needs_all_its_members_to_write(members, told, writes):
     half = Quorum(True, "votequorum", 2, 4, config_writes=True)
     role = dc_role(Term(view=1, round=1, dc="a"), tuple(members), tuple("abcd"), half, told=told)
     assert role.config_writes == writes
 
 
-def test_a_half_needs_a_newer_cib_after_its_peer_went_on_unnoticed():
+def test_half_needs_a_newer_cib_after_its_peer_continued_unnoticed():
     group = Group(2)
     before = group["n2"].core.view.number
     group.ring(1)

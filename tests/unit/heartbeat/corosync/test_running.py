@@ -1,4 +1,4 @@
-"""What is made of the keys of a running Corosync."""
+"""Interpretation of the cmap keys of a running Corosync."""
 
 import pytest
 
@@ -19,7 +19,7 @@ KEYS = {
 }
 
 
-def test_times_are_those_in_use_and_a_host_name_stands_for_a_name():
+def test_runtime_timeouts_are_used_and_the_name_defaults_to_the_host_name():
     assert settings_of(KEYS, 7, "a") == RingSettings(7, (RingNode(7, "a"), RingNode(3, "b.example.com")), 3650, 4380)
 
 
@@ -35,7 +35,7 @@ def test_times_are_those_in_use_and_a_host_name_stands_for_a_name():
         ({"nodelist.node.1.nodeid": None}, "the node b.example.com has no nodeid"),
     ],
 )
-def test_a_ring_that_is_none_for_this_node_is_refused(changed, said):
+def test_unusable_corosync_configuration_is_rejected(changed, said):
     with pytest.raises(RingUnusable, match=said):
         settings_of({key: value for key, value in (KEYS | changed).items() if value is not None}, 7, "a")
 
@@ -51,5 +51,5 @@ def test_a_ring_that_is_none_for_this_node_is_refused(changed, said):
         ({"secauth": "on", "transport": "udpu"}, False),
     ],
 )
-def test_whether_it_encrypts(totem, encrypts):
+def test_encryption_is_detected(totem, encrypts):
     assert is_encrypted({f"totem.{key}": value for key, value in totem.items()}) == encrypts

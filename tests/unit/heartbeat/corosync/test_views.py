@@ -1,4 +1,4 @@
-"""A closed process group is no view: what the stage above it makes of what Corosync says."""
+"""Agreement on views on top of Corosync's closed process group (CPG) events."""
 
 import pytest
 
@@ -28,7 +28,7 @@ def test_nodes_that_start_together_install_one_view_and_keep_it():
     assert group["n1"].names == "n1 n2 n3"
 
 
-def test_a_first_view_waits_initdead_for_a_node_that_only_has_its_corosync():
+def test_first_view_waits_initdead_for_a_node_that_runs_only_corosync():
     group = Group(running=(1, 2))
     group.run(INITDEAD_MS - 100)
     assert group["n1"].names == ""
@@ -51,7 +51,7 @@ def started_without_the_last(size):
 
 
 @pytest.mark.parametrize("size", [2, 3])
-def test_a_first_quorum_waits_initdead_for_a_node_whose_corosync_has_not_come(size):
+def test_first_quorum_waits_initdead_for_a_node_without_corosync(size):
     group = started_without_the_last(size)
     group.run(INITDEAD_MS - TOKEN_MS)
     quorum = group["n1"].core.quorum
@@ -61,7 +61,7 @@ def test_a_first_quorum_waits_initdead_for_a_node_whose_corosync_has_not_come(si
 
 
 @pytest.mark.parametrize("size", [2, 3])
-def test_the_wait_of_the_start_ends_when_the_last_node_has_come(size):
+def test_startup_wait_ends_when_the_last_node_joins(size):
     group = started_without_the_last(size)
     group.run(TOKEN_MS)
     group.ring(*range(1, size + 1))
@@ -69,13 +69,13 @@ def test_the_wait_of_the_start_ends_when_the_last_node_has_come(size):
     assert [node.core.quorum.quorate for node in group] == [True] * size
 
 
-def test_who_joins_a_cluster_with_quorum_waits_for_nobody():
+def test_node_joins_a_quorate_cluster_without_waiting():
     group = Group(4, running=(1, 2))
     group.run(INITDEAD_MS + TOKEN_MS)
     assert group.start(3).core.quorum.quorate
 
 
-def test_a_view_is_installed_when_the_word_of_each_member_has_come():
+def test_view_is_installed_when_all_proposals_have_arrived():
     group = Group()
     group.loses = lambda sender, receiver, _: (sender.name, receiver.name) == ("n2", "n1")
     group.ring(1, 2)
@@ -93,7 +93,7 @@ def test_another_ring_of_the_same_nodes_is_another_view():
     assert group["n1"].change == ((), ())
 
 
-def test_a_number_is_above_all_that_a_member_has_promised_and_on_disk_before_it_is_proposed():
+def test_view_number_exceeds_all_reservations_and_is_persisted_first():
     group = Group(running=(1, 2))
     group.run(INITDEAD_MS + 100)
     one = group["n1"]
@@ -113,14 +113,14 @@ def test_the_view_after_a_loss_does_not_wait_for_the_disk():
     assert group["n1"].change == ((), ("n3",))
 
 
-def test_the_executor_hears_of_a_view_before_the_controller():
+def test_executor_receives_the_view_before_the_controller():
     node = Group()["n1"]
     view = node.told(ViewInstalled)[0]
     state = TellExecutor(ViewState(view.view.number, node.core.me.generation))
     assert node.effects.index(state) < node.effects.index(ToController(view))
 
 
-def test_who_was_in_another_view_in_between_is_lost_and_joins_again():
+def test_node_from_an_intervening_view_is_lost_and_rejoins():
     group = Group()
     group.ring(1, 2)
     group.ring(1, 2, 3)
@@ -128,7 +128,7 @@ def test_who_was_in_another_view_in_between_is_lost_and_joins_again():
     assert group["n3"].change == ((), ("n1", "n2"))
 
 
-def test_who_installed_a_view_that_this_node_had_no_time_for_is_not_lost():
+def test_peer_that_installed_a_locally_skipped_view_is_not_lost():
     group = Group()
     group.votequorum(group.ring(1, 2, 3, quorate=None), quorate=True, at=(2, 3))
     assert group["n1"].core.view != group["n2"].core.view
@@ -146,7 +146,7 @@ def test_a_member_of_the_group_that_the_ring_has_lost_is_not_waited_for():
     assert group["n1"].names == "n1 n2"
 
 
-def test_a_ghost_in_the_ring_is_waited_for_within_a_bound_and_only_once():
+def test_stale_group_member_is_awaited_once_with_a_timeout():
     group = Group(4, running=(1, 2))
     group.run(INITDEAD_MS + TOKEN_MS)
     before = group["n1"].core.view
@@ -158,7 +158,7 @@ def test_a_ghost_in_the_ring_is_waited_for_within_a_bound_and_only_once():
     assert group.start(3).names == "n1 n2 n3"
 
 
-def test_a_ghost_does_not_keep_a_dead_daemon_in_the_view():
+def test_stale_group_member_does_not_keep_a_dead_daemon_in_the_view():
     group = Group()
     group.ghosts = [Process(3, 7)]
     group.ring(1, 2, 3)
@@ -168,7 +168,7 @@ def test_a_ghost_does_not_keep_a_dead_daemon_in_the_view():
     assert group["n1"].change == ((), ("n3",))
 
 
-def test_a_daemon_that_has_the_number_of_a_ghost_is_heard_in_its_next_life():
+def test_daemon_with_the_id_of_a_stale_member_joins_in_its_next_incarnation():
     group = Group()
     group.ghosts = [group["n3"].process]
     group.ring(1, 2)
@@ -189,7 +189,7 @@ def test_a_daemon_that_hangs_is_lost_although_it_stays_in_the_group():
     assert group["n1"].change == ((), ("n3",))
 
 
-def test_a_member_that_speaks_and_owes_its_proposal_is_lost_too():
+def test_responsive_member_that_sends_no_proposal_is_lost():
     group = Group(running=(1, 2))
     group.run(INITDEAD_MS + 100)
     group["n2"].disk_hangs = True
@@ -198,7 +198,7 @@ def test_a_member_that_speaks_and_owes_its_proposal_is_lost_too():
     assert (group["n1"].names, group["n2"].names) == ("n1 n3", "")
 
 
-def test_nobody_is_silent_while_the_ring_delivers_nothing():
+def test_no_member_is_suspected_while_the_ring_is_stalled():
     group = Group()
     before = group["n1"].core.view
     group.stands_still = True
@@ -208,7 +208,7 @@ def test_nobody_is_silent_while_the_ring_delivers_nothing():
     assert [node.core.view for node in group] == [before] * 3
 
 
-def test_of_two_that_accuse_each_other_the_first_stays():
+def test_first_accuser_stays_after_mutual_accusations():
     group = Group(2)
     one, other = group
     life = one.core.me
@@ -230,7 +230,7 @@ def begins_anew(node):
 
 
 @pytest.mark.parametrize("pause", [Paused, CorosyncPaused])
-def test_a_node_that_stood_still_takes_nothing_that_waited(pause):
+def test_paused_node_discards_queued_events(pause):
     group = Group()
     one, paused = group["n1"], group["n3"]
     one.send(b"start it")
@@ -245,14 +245,14 @@ def test_a_node_that_stood_still_takes_nothing_that_waited(pause):
     assert Member("n3", 2) in one.core.view.members
 
 
-def test_a_node_that_finds_itself_among_those_that_left_begins_a_new_life():
+def test_node_reported_as_departed_starts_a_new_incarnation():
     group = Group()
     node = group["n3"]
     node.give(GroupChanged(tuple(each.process for each in group), (Departure(node.process, "nodedown"),)))
     begins_anew(node)
 
 
-def test_a_node_whose_corosync_stood_still_begins_a_new_life():
+def test_corosync_pause_starts_a_new_incarnation():
     node = Group()["n3"]
     node.give(CorosyncPaused(TOKEN_MS + 1))
     begins_anew(node)
@@ -283,7 +283,7 @@ def test_a_new_ring_may_wait_for_its_quorum_device_as_long_as_corosync_does(wait
 # process or machine
 
 
-def test_only_a_goodbye_is_a_leave_and_it_comes_back_before_the_group_is_left():
+def test_clean_leave_requires_an_announcement_delivered_before_leaving_the_group():
     group = Group()
     node = group["n3"]
     node.stop()
@@ -293,7 +293,7 @@ def test_only_a_goodbye_is_a_leave_and_it_comes_back_before_the_group_is_left():
     assert (group["n1"].change, node.end.code) == ((("n3",), ()), 0)
 
 
-def test_a_goodbye_that_corosync_does_not_take_does_not_keep_the_node():
+def test_undeliverable_leave_announcement_does_not_block_shutdown():
     group = Group()
     group.stands_still = True
     group["n3"].stop()
@@ -302,7 +302,7 @@ def test_a_goodbye_that_corosync_does_not_take_does_not_keep_the_node():
 
 
 @pytest.mark.parametrize("reason", ["leave", "procdown", "nodedown"])
-def test_who_leaves_the_group_without_a_goodbye_is_lost(reason):
+def test_node_that_leaves_unannounced_is_lost(reason):
     group = Group()
     node = group["n3"]
     node.hangs, node.in_group = True, False
@@ -311,7 +311,7 @@ def test_who_leaves_the_group_without_a_goodbye_is_lost(reason):
     assert group["n1"].change == ((), ("n3",))
 
 
-def test_without_fencing_the_node_of_a_dead_daemon_is_being_emptied_before_it_is_lost():
+def test_without_fencing_a_crashed_node_is_reported_as_draining_before_it_is_lost():
     group = Group()
     one = group["n1"]
     one.give(ControllerSaid(StillHere(fencing=False)))
@@ -319,13 +319,13 @@ def test_without_fencing_the_node_of_a_dead_daemon_is_being_emptied_before_it_is
     assert one.told(NodesEmptying | ViewInstalled)[-2] == NodesEmptying(("n3",))
 
 
-def test_the_end_of_corosync_is_the_end_of_the_node_without_a_goodbye():
+def test_corosync_exit_stops_the_node_uncleanly():
     node = Group()["n1"]
     node.give(CorosyncEnded("connection reset"))
     assert (node.end.code, node.said(Goodbye)) == (1, [])
 
 
-def test_a_node_that_leaves_services_running_lets_nobody_in_and_says_goodbye():
+def test_node_leaving_resources_running_blocks_joins_and_leaves_cleanly():
     group = Group(running=(1, 2))
     group.run(INITDEAD_MS + 100)
     group["n2"].get_ready_to_stop("db")
@@ -335,7 +335,7 @@ def test_a_node_that_leaves_services_running_lets_nobody_in_and_says_goodbye():
     assert (group["n1"].names, group["n1"].change) == ("n1 n3", (("n2",), ()))
 
 
-def test_it_says_no_goodbye_to_a_node_that_may_have_installed_a_view_with_it():
+def test_node_leaving_resources_running_leaves_uncleanly_if_a_peer_may_have_joined():
     group = Group()
     group.ring(1, 2)
     group.ring(3, quorate=False)
@@ -346,7 +346,7 @@ def test_it_says_no_goodbye_to_a_node_that_may_have_installed_a_view_with_it():
     assert group["n3"].change == ((), ("n2",))
 
 
-def test_it_does_not_join_again_after_a_pause():
+def test_node_leaving_resources_running_does_not_rejoin_after_a_pause():
     group = Group()
     group["n3"].get_ready_to_stop("db")
     group["n3"].give(Paused(TOKEN_MS + 1))

@@ -104,7 +104,7 @@ def test_a_timeout_that_the_driver_rounds_up_is_announced_first(fed):
     assert (group.driver.timeout, group.known) == (20, [20, 20])
 
 
-def test_a_device_that_cannot_follow_ends_the_promise(fed):
+def test_device_that_rejects_the_timeout_ends_the_self_fencing_guarantee(fed):
     group = fed(longest=10)
     group.reload(1000, 30_000)
     group.feed(4)
