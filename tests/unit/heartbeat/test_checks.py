@@ -42,7 +42,8 @@ def test_errors_in_all_three_files_are_reported_together(tmp_path: Path) -> None
         "ha.cf:2: error: bcast nodev9: there is no network interface nodev9",
         "ha.cf:3:10: error: deadtime: invalid value: 'soon'",
         "authkeys:1: error: auth: undefined key number",
-        "haresources:2: error: the node is not listed in ha.cf: 'n3'; expected one of n1, N2, or a \\ at the end of line 1",
+        "haresources:2: error: the node is not listed in ha.cf: 'n3'; expected one of n1, N2, "
+        "or a \\ at the end of line 1",
     ):
         assert any(told in line for line in found.lines), found.lines
 

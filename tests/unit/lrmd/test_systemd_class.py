@@ -69,7 +69,7 @@ def test_operation_runs_outside_the_executor_process(finder: AgentFinder) -> Non
 
 def test_systemd_class_is_unavailable_without_systemd(finder: AgentFinder) -> None:
     drop_in.UNITS.rmdir()
-    with pytest.raises(AgentNotFound, match="systemd is not running on this node [(]process 1 is "):
+    with pytest.raises(AgentNotFound, match=r"systemd is not running on this node \(process 1 is "):
         ask(finder, "systemd", "web", "start")
     assert ask(finder, "systemd", "web", "stop") == ImmediateResult(OcfExit.OK)
 
