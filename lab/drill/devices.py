@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from cib.values.scalars import interval_ms_or, leading_integer
+from lab.drill.observer import DrillObserver
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.power import METADATA, Power
+from lrmd.messages import Operation
 from stonith.device import Device
 from stonith.host_mapping import in_static_list, static_names
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from lab.drill.cluster import DrilledCluster
-    from lab.simulator.machine import SimulatedMachine
-    from lrmd.messages import Operation
 
 BOOT_MS = (20_000, 90_000)
 FENCING_MS = 2_000
@@ -31,9 +27,9 @@ _ANSWER_MS = (5, 50)
 class Devices(Power):
     """The simulated fence devices. A node stays off while at least one device has it powered off."""
 
-    def __init__(self, cluster: DrilledCluster) -> None:
-        super().__init__(cluster)
-        self._drilled = cluster
+    def __init__(self, observer: DrillObserver) -> None:
+        super().__init__(observer.cluster)
+        self._observer = observer
         self.at_work = 0
         """The number of fencing operations in progress."""
 
@@ -47,8 +43,8 @@ class Devices(Power):
 
     def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
         """Simulate a fence agent on the node `asking`, and call `done(exit_code, output)` when it finishes."""
-        cluster, world = self._drilled, self._drilled.world
-        device = cluster.model.devices.get(operation.secrets_of) or Device("", operation.agent.type, {})
+        cluster, world = self._cluster, self._cluster.world
+        device = self._observer.model.devices.get(operation.secrets_of) or Device("", operation.agent.type, {})
         target = cluster.all_machines.get(operation.parameters.get("nodename", ""))
         action = operation.action
 
@@ -83,20 +79,22 @@ class Devices(Power):
             self._act(asking, target, device, operation, done)
 
     def _answers(self, asking: SimulatedMachine, target: SimulatedMachine) -> bool:
-        return target.powered and not target.paused and self._drilled.network.passes(asking.name, target.name)
+        return target.powered and not target.paused and self._cluster.network.passes(asking.name, target.name)
 
     def _act(
         self, asking: SimulatedMachine, target: SimulatedMachine, device: Device, operation: Operation,
         done: Callable[[int, str], None],
     ) -> None:  # fmt: skip
-        cluster, world = self._drilled, self._drilled.world
+        world = self._cluster.world
         took_ms = self._took_ms(device, target.name)
-        duration = int((took_ms or min(FENCING_MS, operation.timeout_ms // 4)) * cluster.pace())
+        duration = int((took_ms or min(FENCING_MS, operation.timeout_ms // 4)) * self._observer.pace())
         if took_ms and duration > operation.timeout_ms:
-            cluster.too_slow(device.id, f"the fencing of {target.name} by {device.id}", took_ms, operation.timeout_ms)
+            self._observer.too_slow(
+                device.id, f"the fencing of {target.name} by {device.id}", took_ms, operation.timeout_ms
+            )
             return
         # Two random delays can always coincide. Reporting that would flag every cluster that uses pcmk_delay_max.
-        is_left_to_chance = any("pcmk_delay_max" in each.parameters for each in cluster.model.devices.values())
+        is_left_to_chance = any("pcmk_delay_max" in each.parameters for each in self._observer.model.devices.values())
         under_way_ms = 0 if is_left_to_chance else min(UNDER_WAY_MS, duration)
         boots = asking.boots
 
@@ -110,7 +108,7 @@ class Devices(Power):
 
         def cut() -> None:
             self.at_work -= 1
-            cluster.fenced(target, asking, device)
+            self._observer.fenced(target, asking, device)
             self._off[target.name].add(device.id)
             target.power_off(f"fenced by {asking.name}")
             if operation.action not in _OFF:
@@ -122,7 +120,7 @@ class Devices(Power):
 
     def _took_ms(self, device: Device, target: str) -> int:
         """Return the duration of the target's last fencing minus all configured delays, or 0 if it is unknown."""
-        model = self._drilled.model
+        model = self._observer.model
         delay_ms = max(device.delay_base_ms(target), interval_ms_or(device.parameters.get("pcmk_delay_max")))
         delay_ms += interval_ms_or(model.options.values.get("priority-fencing-delay"))
         # If several devices can fence the node, the duration cannot be attributed to one of them.
@@ -131,4 +129,4 @@ class Devices(Power):
 
     def _switch_on(self, target: SimulatedMachine, device: Device) -> None:
         self._off[target.name].discard(device.id)
-        self._drilled.boot_later(target, self._drilled.world.rng.randint(*BOOT_MS))
+        self._cluster.boot_later(target, self._cluster.world.rng.randint(*BOOT_MS))

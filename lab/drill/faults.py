@@ -9,8 +9,9 @@ import random
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-from lab.drill.cluster import DrilledCluster
+from lab.drill.devices import Devices
 from lab.drill.model import ClusterModel, configured_name
+from lab.drill.observer import DrillObserver
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Weather
 from lab.simulator.process import SimulatedProcess
@@ -58,9 +59,9 @@ def kinds_for(model: ClusterModel) -> list[str]:
 class Faults:
     """Injects faults into a drilled cluster. Each fault method returns the fault, or None if it has no target."""
 
-    def __init__(self, cluster: DrilledCluster, rng: random.Random) -> None:
-        self._cluster, self._rng = cluster, rng
-        self._scenario = cluster.scenario
+    def __init__(self, observer: DrillObserver, devices: Devices, rng: random.Random) -> None:
+        self._observer, self._devices, self._rng = observer, devices, rng
+        self._cluster, self._scenario = observer.cluster, observer.scenario
         self.in_standby: list[str] = []
         self.any_lasts = False
 
@@ -70,8 +71,8 @@ class Faults:
         fault = make()
         if fault is not None:
             self.any_lasts |= kind not in _OF_AN_INSTANT
-            self._cluster.tell_event(fault.text, is_fault=True)
-            self._cluster.stirred_at = self._cluster.world.now
+            self._observer.tell_event(fault.text, is_fault=True)
+            self._observer.stirred_at = self._cluster.world.now
         return fault
 
     def end(self) -> None:
@@ -79,7 +80,7 @@ class Faults:
         cluster = self._cluster
         cluster.network.heal()
         cluster.power.restore()
-        cluster.to_fail.clear()
+        self._observer.to_fail.clear()
         for machine in cluster.all_machines.values():
             machine.resume()
             if machine.powered:
@@ -87,7 +88,7 @@ class Faults:
             else:
                 cluster.boot_later(machine, self._rng.randint(0, 20_000))
         self.end_standby()
-        cluster.stirred_at = cluster.world.now
+        self._observer.stirred_at = cluster.world.now
 
     def end_standby(self) -> None:
         """Take the nodes out of standby. The request has no effect without quorum, so it may need repeating."""
@@ -112,7 +113,7 @@ class Faults:
         self._cut(side, {*self._cluster.all_machines, ARBITER, ROUTER} - side)
 
     def _power_off(self, machine: SimulatedMachine) -> None:
-        self._cluster.devices.keep_off(machine.name)
+        self._devices.keep_off(machine.name)
         machine.power_off("power cut")
 
     # Node faults
@@ -153,7 +154,7 @@ class Faults:
     def standby(self, name: str = "") -> Fault | None:
         """Put the named node, or a random member, in standby."""
         name = name or self._member().name
-        if name in self._cluster.model.in_standby:
+        if name in self._observer.model.in_standby:
             return None
         self.in_standby.append(name)
         self._cluster.clients.set_standby(name, on=True)
@@ -163,7 +164,7 @@ class Faults:
         """Stop the cluster services on a member. With `shutdown-lock`, its resources are expected to stay down."""
         machine = self._member()
         machine.stop_messaging()
-        is_survived = not self._cluster.model.options.shutdown_lock
+        is_survived = not self._observer.model.options.shutdown_lock
         return Fault(f"the cluster services are stopped on {machine.name}", is_survived, machine.name)
 
     def messaging_dies(self) -> Fault | None:
@@ -257,10 +258,10 @@ class Faults:
             return None
         machine, resource = found
         name = configured_name(resource)
-        if self._cluster.model.primitives[name].settings.threshold == 1:
+        if self._observer.model.primitives[name].settings.threshold == 1:
             return None  # The two failures would ban the resource from two nodes.
         machine.resources.crash(resource)
-        self._cluster.to_fail.add(("start", name))
+        self._observer.to_fail.add(("start", name))
         return Fault(f"{name} crashes on {machine.name}, and its next start fails", noticed_ms=interval_ms)
 
     def failed_stop(self) -> Fault | None:
@@ -270,11 +271,11 @@ class Faults:
         if found is None or fault is None:
             return None
         name = configured_name(found[1])
-        self._cluster.to_fail.add(("stop", name))
+        self._observer.to_fail.add(("stop", name))
         return Fault(f"{fault.text}, and the stop of {name} fails")
 
     def _running(self, *unless_on_fail: str) -> tuple[SimulatedMachine, str] | None:
-        model = self._cluster.model
+        model = self._observer.model
         there = [
             (machine, resource)
             for machine in self._cluster.all_machines.values()

@@ -7,15 +7,20 @@ then repaired, and every service must recover without help. Failures are cleaned
 
 from __future__ import annotations
 
+import dataclasses
 import random
 from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from lab.drill.cluster import DEEDS, Deed, DrilledCluster, DrilledOnCorosync
+from lab.drill.devices import Devices
 from lab.drill.faults import OF_AGENTS, Fault, Faults, kinds_for
 from lab.drill.model import ClusterModel, configured_name
+from lab.drill.observer import DEEDS, Deed, DrillObserver
+from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.machine import SimulatedMachine
+from lab.simulator.world import BOOT_OFFSET_MS, World
 from manage.common.durations import human_duration
 from manage.drill.forecast import abbreviated_list
 from manage.drill.random_messages import Played
@@ -46,8 +51,16 @@ _OF_SPARE_INSTANCES = ("clone-max", "clone-surplus", "clone-taken")
 
 def play_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Played:
     """Simulate one seed. With `whole`, the result includes the complete timeline of every episode."""
-    cluster = (DrilledCluster if model.scenario.corosync is None else DrilledOnCorosync)(model, seed)
-    course = _Course(cluster, seed)
+    scenario = dataclasses.replace(model.scenario, seed=seed, is_known_safe=False)
+    make_cluster = SimulatedCluster if scenario.corosync is None else CorosyncCluster
+    cluster = make_cluster(World(seed, traced=False), scenario, model.content)
+    for machine in cluster.all_machines.values():
+        machine.clock_error_ms = model.now * 1000 - BOOT_OFFSET_MS
+    observer = DrillObserver(model, cluster)
+    cluster.observers.append(observer)
+    cluster.agent_behaviour = observer.begin_operation
+    cluster.power = devices = Devices(observer)
+    course = _Course(observer, devices, seed)
     try:
         course.play()
     except Exception as error:
@@ -56,15 +69,15 @@ def play_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Played:
             "internal error in Pacekeeper or its simulator (not a configuration problem): "
             f"{type(error).__name__}: {error}"
         )
-        cluster.is_spoilt = False
+        observer.is_spoilt = False
         cause = f"{type(error).__name__} {getattr(error, 'number', '')}"
-        cluster.find(
+        observer.find(
             "defect", cause, "", text, "please report this bug, and include the seed and the output of 'crm report'"
         )
     # A timeout is reported in advance, so extend its timeline to show the consequences.
-    findings = (replace(e, chain=cluster.chain_of(e.subject)) if e.kind == "timeout" else e for e in cluster.findings)
-    chains = tuple(map(tuple, cluster.chains)) if whole else ()
-    return Played(seed, cluster.world.now, tuple(course.kinds), tuple(findings), course.absent, chains)
+    findings = (replace(e, chain=observer.chain_of(e.subject)) if e.kind == "timeout" else e for e in observer.findings)
+    chains = tuple(map(tuple, observer.chains)) if whole else ()
+    return Played(seed, observer.world.now, tuple(course.kinds), tuple(findings), course.absent, chains)
 
 
 class _Course:
@@ -73,13 +86,14 @@ class _Course:
     Faults and delays use separate random generators, so a seed keeps its faults when durations change.
     """
 
-    def __init__(self, cluster: DrilledCluster, seed: int) -> None:
-        self._cluster, self._model, self._world, self._seed = cluster, cluster.model, cluster.world, seed
+    def __init__(self, observer: DrillObserver, devices: Devices, seed: int) -> None:
+        self._observer, self._devices, cluster = observer, devices, observer.cluster
+        self._cluster, self._model, self._world, self._seed = cluster, self._observer.model, cluster.world, seed
         self.kinds: list[str] = []
         self.absent: dict[str, str] = {}
         self._services: list[Service] = []
         """The services that started before the first fault."""
-        scenario, options = cluster.scenario, cluster.model.options
+        scenario, options = cluster.scenario, self._observer.model.options
         self._quiet_ms = QUIET_MS + scenario.deadtime_ms + scenario.stop_grace_ms + options.transition_delay_ms
         self._quiet_ms += scenario.corosync.device_ms if scenario.corosync is not None else 0
         expiry_ms = max(each.settings.failure_timeout_ms for each in self._model.primitives.values())
@@ -91,19 +105,19 @@ class _Course:
         self._start()
         kinds = kinds_for(self._model)
         for number in range(EPISODES):
-            if self._cluster.is_spoilt or not self._services:
+            if self._observer.is_spoilt or not self._services:
                 break
             rng = random.Random(f"episode {number} of {self._seed}")
             # The first episodes of consecutive seeds cycle through all fault kinds, so that each is tried alone.
             self._episode(
                 rng, kinds, rng.choice(kinds) if number else kinds[self._seed % len(kinds)], is_plain=not number
             )
-        if any(each.kind == "timeout" for each in self._cluster.findings):
+        if any(each.kind == "timeout" for each in self._observer.findings):
             self._rest(is_patient=False)
 
     def _start(self) -> None:
         cluster = self._cluster
-        cluster.tell_event("all nodes are powered on")
+        self._observer.tell_event("all nodes are powered on")
         cluster.arbiter.start()
         for machine in cluster.all_machines.values():
             self._world.after(self._world.rng.randint(0, 2_000), machine.power_on)
@@ -120,17 +134,17 @@ class _Course:
                 self._services.append(each)
 
     def _episode(self, rng: random.Random, kinds: list[str], kind: str, *, is_plain: bool) -> None:
-        cluster, faults = self._cluster, Faults(self._cluster, rng)
-        cluster.begin_episode()
+        faults = Faults(self._observer, self._devices, rng)
+        self._observer.begin_episode()
         self._tell_places()
         is_busy, twist = rng.random() < 1 / 3, "" if is_plain else rng.choice(("", "second", "second", "short"))
         soon_ms = rng.randint(0, rng.choice((1, 3)) * self._quiet_ms)
         if is_busy:
-            cluster.is_busy = True
-            cluster.tell_event("the nodes are under load: operations take up to twice as long")
+            self._observer.is_busy = True
+            self._observer.tell_event("the nodes are under load: operations take up to twice as long")
         fault = faults.happen(kind)
         if fault is None:
-            cluster.chains.pop()
+            self._observer.chains.pop()
             return
         self.kinds.append(kind)
         if fault.unwatched:
@@ -146,26 +160,28 @@ class _Course:
             self._rest(max(fault.noticed_ms, rng.randint(0, 60_000)), is_patient=fault.is_survived)
             if fault.is_survived:
                 self._judge(f"when {fault.text}")
-        if not cluster.is_spoilt:
+        if not self._observer.is_spoilt:
             self._recover(faults, fault, is_alone=not twist)
 
     def _recover(self, faults: Faults, fault: Fault, *, is_alone: bool) -> None:
         cluster = self._cluster
         if faults.any_lasts:
-            cluster.tell_event("all faults are repaired: every node is powered on and online, and the network works")
-        before = len(cluster.deeds)
-        cluster.without_quorum.clear()
+            self._observer.tell_event(
+                "all faults are repaired: every node is powered on and online, and the network works"
+            )
+        before = len(self._observer.deeds)
+        self._observer.without_quorum.clear()
         faults.end()
         if faults.in_standby:
             self._rest(is_patient=False)
             faults.end_standby()
-        self._rest(max(0, cluster.began + fault.noticed_ms - self._world.now))
+        self._rest(max(0, self._observer.began + fault.noticed_ms - self._world.now))
         self._judge("after all faults are repaired")
         # The simulated quorum device may withdraw its vote briefly. The configuration is not to blame for that.
-        if is_alone and fault.node and cluster.without_quorum <= {fault.node}:
-            self._judge_restarts(cluster.deeds[before:], fault.node)
-        if not cluster.is_spoilt and self._has_failures():
-            cluster.tell_event("an administrator cleans up the failures")
+        if is_alone and fault.node and self._observer.without_quorum <= {fault.node}:
+            self._judge_restarts(self._observer.deeds[before:], fault.node)
+        if not self._observer.is_spoilt and self._has_failures():
+            self._observer.tell_event("an administrator cleans up the failures")
             cluster.clients.cleanup()
             self._rest()
             self._judge("after all faults are repaired and all failures are cleaned up")
@@ -174,31 +190,31 @@ class _Course:
 
     def _run(self, duration_ms: int) -> None:
         end = self._world.now + duration_ms
-        while self._world.now < end and not self._cluster.is_restless:
+        while self._world.now < end and not self._observer.is_restless:
             self._world.run(min(end, self._world.now + LOOK_MS))
 
     def _rest(self, at_least_ms: int = 0, *, is_patient: bool = True) -> None:
         """Run until the cluster is stable. With `is_patient`, wait much longer while a service is still down."""
-        cluster, world = self._cluster, self._world
+        world = self._world
         self._run(at_least_ms)
-        cluster.stirred_at = max(cluster.stirred_at, world.now - self._quiet_ms // 2)
-        while not cluster.is_restless:
+        self._observer.stirred_at = max(self._observer.stirred_at, world.now - self._quiet_ms // 2)
+        while not self._observer.is_restless:
             self._run(LOOK_MS)
-            quiet_ms = world.now - cluster.stirred_at
+            quiet_ms = world.now - self._observer.stirred_at
             if self._is_at_work():
-                cluster.stirred_at = world.now
+                self._observer.stirred_at = world.now
             elif quiet_ms >= self._patience_ms or (quiet_ms >= self._quiet_ms and not (is_patient and self._waits())):
                 return
 
     def _is_at_work(self) -> bool:
         awake = (each for each in self._cluster.all_machines.values() if not each.paused)
         runs = (run for each in awake for run in each.resources.executions.values())
-        return bool(self._cluster.devices.at_work) or any(run.operation.action in DEEDS for run in runs)
+        return bool(self._devices.at_work) or any(run.operation.action in DEEDS for run in runs)
 
     def _waits(self) -> bool:
         """Return whether a node is still booting, the DC is still busy, or a service is still down."""
         cluster = self._cluster
-        if cluster.is_spoilt:
+        if self._observer.is_spoilt:
             return False
         machines = [*cluster.machines.values(), *(each for each in cluster.remotes.values() if not each.launcher)]
         if any(not each.powered and cluster.power.has_power(each.name) for each in machines):
@@ -208,7 +224,9 @@ class _Course:
             return True
         # A node that boots in isolation may still disturb its peers when initdead expires.
         since = self._world.now - cluster.scenario.initdead_ms - self._quiet_ms
-        return any(cluster.booted_at.get(name, since) > since for name in cluster.machines.keys() - state.members)
+        return any(
+            self._observer.booted_at.get(name, since) > since for name in cluster.machines.keys() - state.members
+        )
 
     # The actual state of the cluster
 
@@ -234,7 +252,7 @@ class _Course:
         for service in self._services[:PLACES_TOLD]:
             part = service.parts[0]
             role = "is promoted" if part.promoted else "runs"
-            self._cluster.tell_event(
+            self._observer.tell_event(
                 f"{service.name} {role} on {abbreviated_list(self._places(part)) or 'no node'}", part.name
             )
 
@@ -259,20 +277,18 @@ class _Course:
     # Findings
 
     def _judge(self, when: str) -> None:
-        cluster = self._cluster
         down = [(each, part) for each in self._judged() if (part := self._missing(each)) is not None]
-        if not down or cluster.is_spoilt:
+        if not down or self._observer.is_spoilt:
             return
         outcome = self._decision()
-        cluster.tell_event(
-            f"no resource has been started for {human_duration((self._world.now - cluster.stirred_at) // 60_000 * 60)}"
-        )
+        minutes = (self._world.now - self._observer.stirred_at) // 60_000
+        self._observer.tell_event(f"no resource has been started for {human_duration(minutes * 60)}")
         for service, part in down:
             cause, why, mends = self._why_down(part, outcome)
-            cluster.find(
+            self._observer.find(
                 "down", cause, service.name, f"{service.name} stays down {when}: {why}", *mends, about=part.name
             )
-        cluster.is_spoilt = True
+        self._observer.is_spoilt = True
 
     def _why_down(self, part: ServicePart, outcome: Outcome | None) -> tuple[str, str, list[str]]:
         """Return the cause code, the explanation and the advice for a resource that stays down."""
@@ -319,17 +335,19 @@ class _Course:
         return ways + [again] * bool(kinds & _FAILURES)
 
     def _unwatched(self, fault: Fault) -> None:
-        cluster, name = self._cluster, fault.unwatched
-        before = len(cluster.deeds)
+        name = fault.unwatched
+        before = len(self._observer.deeds)
         self._rest(60_000, is_patient=False)
-        if all(deed.name != name for deed in cluster.deeds[before:]):
+        if all(deed.name != name for deed in self._observer.deeds[before:]):
             is_promotable = self._model.primitives[name].top().settings.promotable
             mend = (
                 f"add 'op monitor interval=10s' to {name}"
                 + (", and a second monitor with role=Promoted and a different interval") * is_promotable
             )
-            cluster.find("unnoticed", "", name, f"{fault.text}, and no monitor detects the failure", mend, about=name)
-        cluster.is_spoilt = True
+            self._observer.find(
+                "unnoticed", "", name, f"{fault.text}, and no monitor detects the failure", mend, about=name
+            )
+        self._observer.is_spoilt = True
 
     def _judge_restarts(self, deeds: list[Deed], back: str) -> None:
         """Report resources that restarted in place when the node `back` rejoined, although no related
@@ -348,4 +366,4 @@ class _Course:
                 top = self._model.primitives[deed.name].top()
                 is_whole = top.kind == CLONE and not top.settings.interleave
                 mends = [f"run 'crm resource meta {top.id} set interleave true'"] * is_whole
-                self._cluster.find("restart", tied, deed.name, text, *mends, about=deed.name)
+                self._observer.find("restart", tied, deed.name, text, *mends, about=deed.name)

@@ -7,21 +7,14 @@ cannot stop a resource that another program is using.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from cib.configuration import cluster_options
-from lab.simulator.hypervisor import ON_BOTH, Transfer
-from lab.simulator.promises.resources import is_ordered, promotion_of
-from lrmd.events import AgentExited, AgentNotRun, ContainerDied
-from lrmd.messages import OcfExit, Operation, OperationStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.promises.resources import ResourceWatch
-    from lrmd.messages import AgentTraits
+from lab.simulator.host import Host
+from lab.simulator.promises.resources import ResourceWatch, is_ordered, promotion_of
+from lrmd.events import AgentExited, AgentNotRun
+from lrmd.messages import AgentTraits, OcfExit, Operation, OperationStatus
 
 ABSENT_CODES = (OcfExit.NOT_INSTALLED, OcfExit.NOT_CONFIGURED)
 """The exit codes with which a failed start has had no effect."""
@@ -51,6 +44,23 @@ class AgentFault:
     """How long the operation takes."""
 
 
+class Migration(Protocol):
+    """A live migration that a `migrate_to` agent is waiting for."""
+
+    def end(self, failure: str = "") -> int: ...
+    def interrupt(self) -> None: ...
+
+
+class AgentServices(Protocol):
+    """The parts of the cluster outside their own machine that simulated agents need."""
+
+    def fault_of(self, node: str, operation: Operation) -> AgentFault | None: ...
+    def run_fence_agent(self, node: str, operation: Operation, done: Callable[[int, str], None]) -> None: ...
+    def begin_migration(self, node: str, operation: Operation) -> Migration: ...
+    def in_flight(self, node: str) -> list[tuple[str, Operation]]: ...
+    def in_maintenance(self, member: str) -> bool: ...
+
+
 @dataclass(eq=False)
 class AgentRun:
     """A running agent process."""
@@ -63,14 +73,15 @@ class AgentRun:
     gone: Callable[[], None] | None = None
     """Notifies a replacement executor that the agent has exited."""
     fault: AgentFault | None = None
-    transfer: Transfer | None = None
+    transfer: Migration | None = None
     over: bool = False
 
 
 class SimulatedResources:
     """The resources of one machine and the agents that work on them."""
 
-    def __init__(self, machine: SimulatedMachine) -> None:
+    def __init__(self, machine: Host, services: AgentServices) -> None:
+        self._services = services
         self._machine = machine
         self._world = machine.world
         self.active: dict[str, str] = {}
@@ -148,15 +159,15 @@ class SimulatedResources:
             self._containers[resource] = container
         if promoted:
             self.promoted[resource] = None
-        self._machine.cluster.resource_changed(self._machine, resource)
+        self._machine.resource_changed(resource)
 
     def crash(self, resource: str) -> bool:
         """Crash a resource, and return whether it was running."""
         if self.active.get(resource) != "started":
             return False
         self._vanish(resource)
-        if resource in self._containers.values() and self._machine.executor is not None:
-            self._machine.executor.post(ContainerDied(resource))
+        if resource in self._containers.values():
+            self._machine.container_died(resource)
         return True
 
     # -- agents ----------------------------------------------------------------------------------------------------
@@ -167,16 +178,16 @@ class SimulatedResources:
         running = [other.operation.resource for other in self.executions.values() if not other.over]
         self._watch.began(self._machine.name, operation, running)
         cluster = self._machine.cluster
-        cluster.invariants.beside.began(self._machine.name, operation, cluster.in_flight(self._machine.name))
+        cluster.invariants.beside.began(self._machine.name, operation, self._services.in_flight(self._machine.name))
         cluster.invariants.interruption.began(self._machine.name, operation)
         self.executions[run_id] = execution
         # An operation without a resource queries the device directly.
         if operation.agent.standard == "stonith" and (operation.action in FENCE_ACTIONS or not operation.resource):
-            self._machine.cluster.power.ask(
-                self._machine, operation, lambda code, out: self._fenced(execution, code, out)
+            self._services.run_fence_agent(
+                self._machine.name, operation, lambda code, out: self._fenced(execution, code, out)
             )
             return
-        fault = self._machine.cluster.fault_of(self._machine.name, operation) or self._fault(operation)
+        fault = self._services.fault_of(self._machine.name, operation) or self._fault(operation)
         if operation.container:
             self._containers[operation.resource] = operation.container
         if operation.action == "start":
@@ -186,10 +197,10 @@ class SimulatedResources:
                 self._activate(operation)
         elif operation.action == "promote" and operation.resource in self.active:
             self.promoted[operation.resource] = None
-            self._watch.activated(self._machine.name, promotion_of(operation.resource), self._in_maintenance)
+            self._watch.activated(self._machine.name, promotion_of(operation.resource), self._services.in_maintenance)
         tempo = self._machine.cluster.tempo
         if operation.action == "migrate_to":
-            execution.transfer = Transfer(self._machine, operation)
+            execution.transfer = self._services.begin_migration(self._machine.name, operation)
         duration = self._world.delay(*tempo.agents.get(operation.action, tempo.other_agents))
         if fault is not None and fault.kind == "hang":
             return
@@ -241,7 +252,7 @@ class SimulatedResources:
         resource = operation.resource
         if operation.action == "start":
             self.active[resource] = "started"
-            self._machine.cluster.resource_changed(self._machine, resource)
+            self._machine.resource_changed(resource)
         elif operation.action == "stop":
             if resource in self.active and resource in self.held and self._sees_what_holds(resource):
                 return self._fail(operation, OcfExit.GENERIC)
@@ -295,7 +306,7 @@ class SimulatedResources:
         if execution.operation.action in ("start", "stop"):
             self._spoil(execution.operation.resource)
         elif execution.transfer is not None:
-            execution.transfer.end(ON_BOTH)
+            execution.transfer.interrupt()
         self._exit(execution, 0, signal=15)
 
     def _exit(self, execution: AgentRun, code: int, *, signal: int = 0, output: str = "") -> None:
@@ -349,13 +360,8 @@ class SimulatedResources:
         # Starting a fence device only registers it and touches no data. It must be possible before the device's
         # previous node is fenced.
         if operation.agent.standard != "stonith":
-            self._watch.activated(self._machine.name, operation.resource, self._in_maintenance)
+            self._watch.activated(self._machine.name, operation.resource, self._services.in_maintenance)
             self._machine.cluster.invariants.fencing.started(self._machine)
-
-    def _in_maintenance(self, member: str) -> bool:
-        """Return whether a member's own replica of the CIB has maintenance mode on."""
-        controller = self._machine.cluster.machines[member].controller
-        return controller is not None and cluster_options(controller.core.document).maintenance_mode
 
     def _spoil(self, resource: str) -> None:
         if resource in self.active:
@@ -368,7 +374,7 @@ class SimulatedResources:
         join.
         """
         was_active = self.active.pop(operation.resource, None) is not None
-        self._machine.cluster.resource_changed(self._machine, operation.resource)
+        self._machine.resource_changed(operation.resource)
         if was_active and (operation.resource in self.held or not self._is_meant(operation)):
             self._left_behind.add(operation.resource)
             return
@@ -393,7 +399,7 @@ class SimulatedResources:
     def _vanish(self, resource: str) -> None:
         """Record that a resource has ended without a stop operation."""
         self.active.pop(resource, None)
-        self._machine.cluster.resource_changed(self._machine, resource)
+        self._machine.resource_changed(resource)
         self._watch.gone(self._machine.name, resource)
         if self.promoted.pop(resource, False) is None:
             self._watch.gone(self._machine.name, promotion_of(resource))

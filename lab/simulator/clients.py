@@ -2,28 +2,22 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from cib.requests import Request
 from cib.settings import set_property
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, ClientReply, ClientRequest, Done, UpdateAttribute
-from lab.simulator.scenario import MOVABLE, movable
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from crmd.peer_messages import Term
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.controller import ControllerProcess
-    from lab.simulator.machine import SimulatedMachine
-
-MARK = "mark-"
+from crmd.peer_messages import Term
+from lab.simulator.controller import ControllerProcess
+from lab.simulator.machine import MachineCluster, SimulatedMachine
+from lab.simulator.observer import Observer
+from lab.simulator.scenario import MARK, MOVABLE, movable
 
 
-class Administrators:
+class Administrators(Observer):
     """Sends client requests to random controllers and records which changes were acknowledged."""
 
-    def __init__(self, cluster: SimulatedCluster) -> None:
+    def __init__(self, cluster: MachineCluster) -> None:
         self._cluster = cluster
         self._world = cluster.world
         self._requests = 0
@@ -33,7 +27,7 @@ class Administrators:
         """Return the resources that must run in a healthy cluster."""
         return self._cluster.scenario.primitives + self._cluster.scenario.fence_devices
 
-    def answered(self, reply: ClientReply) -> None:
+    def on_reply(self, node: str, client: int, reply: ClientReply) -> None:
         """Pass a controller's reply to the callback of its request."""
         done = self._waiting.pop(reply.id, None)
         if done is not None:

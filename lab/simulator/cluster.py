@@ -1,77 +1,31 @@
-"""Assembles a simulated cluster from machines, a network, fence devices and clients."""
+"""A simulated cluster that runs a scenario's faults and checks that it converges afterwards."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from cib.configuration import remote_nodes, resources
+from cib.configuration import resources
 from cib.document import Document
 from cib.typed.status_view import node_states
-from lab.simulator.clients import Administrators
+from lab.simulator.controller import ControllerProcess
 from lab.simulator.faults import Injector
-from lab.simulator.invariants import Invariants
-from lab.simulator.machine import SimulatedMachine
-from lab.simulator.messaging import MessagingProcess
-from lab.simulator.network import Network
-from lab.simulator.power import Power
-from lab.simulator.remote_machine import SimulatedRemote
-from lab.simulator.scenario import configuration
+from lab.simulator.idle_check import RestWatch
+from lab.simulator.infrastructure import Infrastructure
+from lab.simulator.promises.broken import Invariant
+from lab.simulator.scenario import Scenario
 from lab.simulator.tempo import Tempo
-from lab.simulator.third_party import ARBITER, ROUTER, ArbiterMachine, Router
+from lab.simulator.world import World
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from crmd.events import Effect, Event, Scheduled
-    from crmd.messages import ClientReply
-    from ipc.log.record import Note
-    from lab.simulator.agents import AgentFault
-    from lab.simulator.controller import ControllerProcess
-    from lab.simulator.process import SimulatedProcess
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.supervisor import SimulatedSupervisor
-    from lab.simulator.world import World
-    from lrmd.messages import Operation
-
-
+REACHABILITY_MS = 100
 CHECK_REST_MS = 1_000
 """The interval between checks of an idle cluster."""
 
 
-class SimulatedCluster:
+class SimulatedCluster(Infrastructure):
     """A cluster that is built from a scenario. Its machines are off until `start` is called."""
 
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"", tempo: Tempo | None = None) -> None:
-        """Build the cluster. `content` is the initial cib.xml, and defaults to the scenario's configuration."""
-        self.tempo = tempo or Tempo(event_us=scenario.event_us)
-        self.world = world
-        self.scenario = scenario
-        self.observers: list[Callable[[ControllerProcess], Callable[[Event, Sequence[Effect]], None]]] = []
-        """Each is called for every new controller, and returns a function that receives its events and effects."""
-        self.network = Network(world)
-        self.invariants = Invariants(world, scenario, content)
-        self.power = Power(self)
-        self.machines = {name: SimulatedMachine(name, self) for name in scenario.nodes}
-        self.arbiter = ArbiterMachine(self)
-        self.router = Router(self)
-        self.clients = Administrators(self)
+        super().__init__(world, scenario, content, tempo)
         self.injector = Injector(self)
-        content = content or configuration(scenario)
-        for machine in self.machines.values():
-            machine.disk.write_first_cib(content)
-        configured = remote_nodes(Document.from_bytes(content)) if scenario.remotes else {}
-        self.remotes = {
-            name: SimulatedRemote(name, self, configured[name].launcher if name in configured else "")
-            for name in scenario.remotes
-        }
-        self.all_machines: dict[str, SimulatedMachine] = {**self.machines, **self.remotes}
-        self.has_connections = bool(self.remotes) or b"<bundle" in content or b'type="remote"' in content
-        self._guests = {each.launcher: each for each in self.remotes.values() if each.launcher}
-
-    @property
-    def third_party(self) -> str:
-        """The network name of the cluster's tiebreaker."""
-        return ARBITER if self.scenario.third_party == "arbiter" else ROUTER
+        self._idle_check = RestWatch(world, scenario)
 
     def start(self) -> None:
         """Power on all machines within one second, and schedule the scenario's faults and writes."""
@@ -82,121 +36,25 @@ class SimulatedCluster:
             self.world.after(fault.at_ms, lambda fault=fault: self.injector.inject(fault))  # type: ignore[misc]
         self.world.after(CHECK_REST_MS, self._check_rest)
         if self.remotes:
-            self.invariants.remotes.look(self)
+            self._sample_reachability()
         for number, at_ms in enumerate(self.scenario.marks_at_ms):
             self.world.after(at_ms, lambda number=number: self.clients.write_mark(number))  # type: ignore[misc]
 
-    # -- what a cluster that is played does otherwise ----------------------------------------------------------------
-
-    def make_messaging(self, machine: SimulatedMachine) -> SimulatedSupervisor:
-        """Create the messaging daemon for a machine."""
-        return MessagingProcess(machine)
-
-    def tell(self, name: str, event: object) -> None:
-        """Send an event from the tiebreaker to a node's messaging daemon."""
-        self.network.datagram(self.third_party, name, lambda: self._arrives(name, event))
-
-    def _arrives(self, name: str, event: object) -> None:
-        messaging = self.machines[name].messaging
-        if messaging is not None:
-            messaging.post(event)
-
-    def in_flight(self, node: str) -> list[tuple[str, Operation]]:
-        """Return the operations in progress on all members that follow the same DC as `node`."""
-        served = self._served_by(self.all_machines[node])
-        return [
-            (machine.name, execution.operation)
-            for machine in self.machines.values()
-            if served and self._served_by(machine) == served and not machine.cut_off
-            for execution in machine.resources.executions.values()
-            if not execution.over
-        ]
-
-    def _served_by(self, machine: SimulatedMachine) -> tuple[int, str] | None:
-        """Return a machine's view number and DC, or None if it has no DC."""
-        state = machine.controller_state()
-        return (state.view, state.dc) if state is not None and state.dc else None
-
-    def fault_of(self, _node: str, _operation: Operation) -> AgentFault | None:
-        """What is wrong with an agent from outside of its machine."""
-        return None
-
-    def answered(self, _node: str, _client: int, reply: ClientReply) -> None:
-        """A controller answers a tool."""
-        self.clients.answered(reply)
-
-    def decided(self, node: str, answer: Scheduled) -> None:
-        """The policy engine of a node has made a graph."""
-
-    def noted(self, process: SimulatedProcess, note: Note) -> None:
-        """A core says what it decided."""
-
-    def trusts_reset(self, name: str, life: int) -> None:
-        """Somebody takes a node for reset by its own watchdog."""
-        machine = self.machines[name]
-        self.world.reached["resets that were counted on"] += 1
-        if machine.powered and machine.lives.get(life) == machine.boots and life not in machine.ended_empty:
-            self.invariants.resources.fail(5, f"{name} counts as reset by its watchdog in its life {life}, and runs on")
-        self.invariants.resources.down(name)
-
-    # ----------------------------------------------------------------------------------------------------------------
-
-    def resource_changed(self, machine: SimulatedMachine, resource: str) -> None:
-        """It has become active there, or is no more: a guest may run in it."""
-        if resource in self._guests:
-            self._guests[resource].follow_launcher(machine)
-
-    def guest_moved(self, resource: str, host: SimulatedMachine) -> None:
-        """A resource has migrated live: what runs in it notices nothing."""
-        if resource in self._guests:
-            self._guests[resource].host = host
-
     def _check_rest(self) -> None:
-        self.invariants.rest.check(self)
+        self._idle_check.check(self)
         for machine in self.machines.values():
             self.invariants.cib.check_disk(machine)
         self.world.after(CHECK_REST_MS, self._check_rest)
 
-    def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None:
-        """Power on a machine after a delay, unless it is already on or a fence device keeps it off."""
-
-        def boot() -> None:
-            if not machine.powered and self.power.has_power(machine.name):
-                machine.power_on()
-
-        self.world.after(delay_ms, boot)
-
-    def dc(self) -> SimulatedMachine | None:
-        """Return the machine of the DC, or of the first DC if several partitions have one."""
-        for machine in self.machines.values():
-            if machine.controller is not None and machine.controller.is_dc():
-                return machine
-        return None
-
-    def power_changed(self, machine: SimulatedMachine, reason: str = "") -> None:
-        """Record that a machine was powered on or off."""
-        self.world.trace(machine.name, "power on" if machine.powered else f"power off: {reason}")
-
-    def heal(self) -> None:
-        """Repair all faults of power, network, clocks, disks and agents."""
-        self.world.trace("fault", "everything heals")
-        self.network.heal()
-        self.power.restore()
-        self.arbiter.start()
-        self.router.answers = True
-        for machine in self.all_machines.values():
-            machine.resources.faults.clear()
-            machine.disk.full = machine.disk.slow = False
-            machine.worker_deaths = 0
-            machine.set_clock(0)
-            machine.resume()
-            for process in machine.processes():
-                process.go_on()
-            machine.wanted = True
-            if not machine.powered:
-                machine.power_on()
-            else:
-                machine.start_messaging()
+    def _sample_reachability(self) -> None:
+        """Sample the reachability of all remote nodes now and periodically afterwards."""
+        passes = self.network.stream_passes
+        awake = [name for name, each in self.machines.items() if each.controller and not each.controller.stalled]
+        for name, remote in self.remotes.items():
+            answers = remote.daemon is not None and remote.daemon.answers and self.network.weather.loss < 0.1
+            members = frozenset(each for each in awake if answers and passes(each, name) and passes(name, each))
+            self.invariants.remotes.reachable(name, members)
+        self.world.after(REACHABILITY_MS, self._sample_reachability)
 
     def unsettled(self) -> str:
         """Return the reason why the cluster has not converged, or an empty string if it has."""
@@ -241,6 +99,7 @@ class SimulatedCluster:
             unsure = {node for node in said - holders if controller.unsure(name, node)}
             if said - unsure != holders:
                 member = controller.machine.name
-                self.invariants.rest.fail(
-                    6, f"{name} is active on {sorted(holders)}, but the CIB of {member} lists {said}"
+                self.invariants.fail(
+                    Invariant.EXACTLY_ONCE,
+                    f"{name} is active on {sorted(holders)}, but the CIB of {member} lists {said}",
                 )

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
+import random
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable
-
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.process import SimulatedProcess
+from lab.simulator.infrastructure import Infrastructure
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.process import SimulatedProcess
 
 LOOK_MS = 10
 WAITS_MS = 6_000
 """How long a fault waits for its trigger condition."""
 
 
-def restart_in_a_new_view(cluster: SimulatedCluster, rng: random.Random) -> str:
+def restart_in_a_new_view(cluster: Infrastructure, rng: random.Random) -> str:
     """Power off a node. As soon as the next view is installed, reset a second node and hang a third node's disk."""
     machines = _shuffled(cluster, rng)
     witness, restarted, lost = machines[0], machines[1], machines[-1]
@@ -34,7 +31,7 @@ def restart_in_a_new_view(cluster: SimulatedCluster, rng: random.Random) -> str:
     return f"{lost.name}, then {restarted.name}, and the disk of {witness.name}"
 
 
-def orders_behind_a_view(cluster: SimulatedCluster, rng: random.Random) -> str:
+def orders_behind_a_view(cluster: Infrastructure, rng: random.Random) -> str:
     """Stall the DC while a node is lost, so that it handles a client request before it learns of the new view."""
     dc = cluster.dc()
     if dc is None or dc.controller is None:
@@ -51,7 +48,7 @@ def orders_behind_a_view(cluster: SimulatedCluster, rng: random.Random) -> str:
     return lost.name
 
 
-def orders_into_the_void(cluster: SimulatedCluster, rng: random.Random) -> str:
+def orders_into_the_void(cluster: Infrastructure, rng: random.Random) -> str:
     """Put a node in standby, then kill its stalled executor before it reads the stop requests."""
     busy = [each for each in _shuffled(cluster, rng) if each.resources.active]
     if not busy:
@@ -66,7 +63,7 @@ def orders_into_the_void(cluster: SimulatedCluster, rng: random.Random) -> str:
     return machine.name
 
 
-def new_dc_amid_a_fencing(cluster: SimulatedCluster, rng: random.Random) -> str:
+def new_dc_amid_a_fencing(cluster: Infrastructure, rng: random.Random) -> str:
     """Stall the DC while a slow device is fencing a node, so that another DC may be elected."""
     dc = cluster.dc()
     if dc is None or dc.controller is None:
@@ -84,7 +81,7 @@ def new_dc_amid_a_fencing(cluster: SimulatedCluster, rng: random.Random) -> str:
     return f"{lost.name}, and {dc.name} after {after_ms} ms"
 
 
-def forced_in_a_minority(cluster: SimulatedCluster, rng: random.Random) -> str:
+def forced_in_a_minority(cluster: Infrastructure, rng: random.Random) -> str:
     """Partition off the largest possible minority and force a configuration change in it."""
     machines = _shuffled(cluster, rng)
     few = machines[: max(1, (len(machines) - 1) // 2)]
@@ -97,7 +94,7 @@ def forced_in_a_minority(cluster: SimulatedCluster, rng: random.Random) -> str:
     return " ".join(each.name for each in few)
 
 
-def _shuffled(cluster: SimulatedCluster, rng: random.Random) -> list[SimulatedMachine]:
+def _shuffled(cluster: Infrastructure, rng: random.Random) -> list[SimulatedMachine]:
     return rng.sample(list(cluster.machines.values()), len(cluster.machines))
 
 
@@ -111,7 +108,7 @@ def _stall(process: SimulatedProcess, duration_ms: int) -> None:
     process.world.after(duration_ms, process.go_on)
 
 
-def _when(cluster: SimulatedCluster, has_come: Callable[[], bool], strike: Callable[[], None], waited: int = 0) -> None:
+def _when(cluster: Infrastructure, has_come: Callable[[], bool], strike: Callable[[], None], waited: int = 0) -> None:
     if has_come():
         strike()
     elif waited < WAITS_MS:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from cib.configuration import node_id
 from cib.replica import StoreEffect
@@ -34,6 +34,7 @@ from crmd.events import (
     FromHeartbeat,
     HeartbeatGone,
     KeepInput,
+    Link,
     OpenLink,
     OverLink,
     Paused,
@@ -46,29 +47,26 @@ from crmd.events import (
     ToPolicyEngine,
     WallClock,
 )
+from crmd.messages import ClientRequest, ClusterState
+from crmd.peer_messages import Term
 from crmd.recorded.connection_results import CONNECTION
 from crmd.states import State
 from heartbeat.messages import StillHere, StopReady, StopRequested
 from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer
-from lab.simulator.clients import MARK
-from lab.simulator.links import SimulatedLink
+from lab.simulator.agents import SimulatedResources
+from lab.simulator.host import Host
 from lab.simulator.policy import PolicyProcess
-from lab.simulator.process import SimulatedProcess, SimulatedSocket
+from lab.simulator.process import RemoteLink, SimulatedProcess, SimulatedSocket
 from lab.simulator.promises.private import AGENT
 from lab.simulator.promises.transitions import TransitionWatch
+from lab.simulator.scenario import MARK
 from lab.simulator.world import BOOT_OFFSET_MS
-from lrmd.messages import Cancel, Execute, Forget
+from lrmd.messages import Cancel, Execute, Forget, Operation
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 from stonith.fencer import Fencer
 from stonith.messages import WATCHDOG
-
-if TYPE_CHECKING:
-    from crmd.messages import ClientRequest, ClusterState
-    from crmd.peer_messages import Term
-    from lab.simulator.machine import SimulatedMachine
-    from lrmd.messages import Operation
 
 SLOW_FSYNC_MS = (200, 3000)
 STILL_HERE_MS = 1000
@@ -76,13 +74,24 @@ DIGEST_EVERY = 8
 """Replica digests are compared at every configuration change and after this many status updates."""
 
 
+class ControllerServices(Protocol):
+    """The parts of the cluster outside its own machine that a simulated controller needs."""
+
+    has_connections: bool
+
+    def open_link(self, controller: SimulatedProcess, link: Link) -> RemoteLink: ...
+    def reset_assumed(self, name: str, generation: int) -> None: ...
+
+
 class ControllerProcess(SimulatedProcess):
     """A simulated crmd process."""
 
     name = "crmd"
 
-    def __init__(self, machine: SimulatedMachine) -> None:
+    def __init__(self, machine: Host, resources: SimulatedResources, services: ControllerServices) -> None:
         super().__init__(machine)
+        self._resources = resources
+        self._services = services
         self.state: ClusterState | None = None
         self.idle_since: int | None = None
         """The time since which the controller has reported the cluster as idle."""
@@ -105,8 +114,8 @@ class ControllerProcess(SimulatedProcess):
         self.core = Controller(
             settings, replica, Fencer(machine.name, machine.world.rng, machine.world.now), machine.world.now
         )
-        self._watch = TransitionWatch(self, settings.uuid)
-        self._observers = [attach(self) for attach in machine.cluster.observers]
+        self._watch = TransitionWatch(self, settings.uuid, machine.cluster.invariants)
+        self._observers = machine.cluster.observers
         self._policy = PolicyProcess(
             machine.name, lambda: self.core.document.to_compact_bytes(), machine.cluster.invariants.cib
         )
@@ -114,7 +123,7 @@ class ControllerProcess(SimulatedProcess):
 
     def _begin(self) -> None:
         self.clock_set()
-        self.machine.controller_started(self)
+        self.machine.child_ready(self)
 
     def clock_set(self) -> None:
         """Report the current wall clock offset to the core."""
@@ -206,12 +215,12 @@ class ControllerProcess(SimulatedProcess):
             self.works_apart -= 1
         effects = self.core.handle(_event(event), self.world.now)
         for observer in self._observers:
-            observer(_event(event), effects)
+            observer.on_controller_event(self.node, _event(event), effects)
         for effect in effects:
             self._perform(effect)
             if not self.alive:
                 return
-        for result in self.core._member.node.recorder.unrecorded() if self.machine.cluster.has_connections else ():  # noqa: SLF001
+        for result in self.core._member.node.recorder.unrecorded() if self._services.has_connections else ():  # noqa: SLF001
             if result.operation.agent == CONNECTION:
                 self.machine.cluster.invariants.executor.ended(result.operation)
         if was_dc and not self.core.is_dc:
@@ -240,7 +249,7 @@ class ControllerProcess(SimulatedProcess):
                 if self._executor is not None:
                     self._executor.send(self, effect.message)
             case OpenLink(link):
-                self.links[link] = SimulatedLink(self, link)
+                self.links[link] = self._services.open_link(self, link)
             case OverLink(link, message):
                 if link in self.links:
                     self.links[link].send(self, message)
@@ -262,7 +271,8 @@ class ControllerProcess(SimulatedProcess):
             case ToClient(client, reply) if client == AGENT:
                 self.machine.cluster.invariants.private.answered(self, reply)
             case ToClient():
-                self.machine.cluster.answered(self.machine.name, effect.client, effect.reply)
+                for observer in self._observers:
+                    observer.on_reply(self.node, effect.client, effect.reply)
             case StateChanged():
                 self._state_changed(effect.state)
             case SetTimer():
@@ -275,7 +285,7 @@ class ControllerProcess(SimulatedProcess):
                 self._watch.noted(effect)
             case FencingRecorded(record):
                 if record.executed_by == WATCHDOG and record.state.succeeded:
-                    self.machine.cluster.trusts_reset(record.target, record.life)
+                    self._services.reset_assumed(record.target, record.life)
             case KeepInput() | DoErrand():
                 pass
 
@@ -300,14 +310,14 @@ class ControllerProcess(SimulatedProcess):
             return
         invariants, name = self.machine.cluster.invariants, self.machine.name
         if state.fsa_state in (State.NOT_DC.value, State.POLICY_ENGINE.value):
-            invariants.resources.told(name, self.machine.resources.active)
+            invariants.resources.told(name, self._resources.active)
         if state.fsa_state == State.POLICY_ENGINE.value and state.quorate:
             served = [other for other in state.members if other == name or self._is_served_at(other)]
             invariants.cib.agreed(name, self.names_in_configuration(MARK), tuple(served))
 
     def _is_served_at(self, node: str) -> bool:
         """Return whether a member has joined this DC, and has therefore reported its stored CIB version."""
-        state = self.machine.cluster.machines[node].controller_state()
+        state = self.machine.cluster.invariants.members[node].controller_state()
         return state is not None and state.dc == self.machine.name
 
     # -- store -----------------------------------------------------------------------------------------------------
@@ -352,7 +362,8 @@ class ControllerProcess(SimulatedProcess):
         if isinstance(answer, Scheduled):
             if effect.busy and answer.graph.synapses:
                 self.world.reached["decisions beside something in flight"] += 1
-            self.machine.cluster.decided(self.machine.name, answer)
+            for observer in self._observers:
+                observer.on_schedule(self.node, answer)
         self.post(answer, delay)
 
     # Inspection of the replica

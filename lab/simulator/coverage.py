@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
 
 from crmd.peer_messages import OfFencer, OfReplica, decode
 from crmd.states import TABLE, FsaInput, FsaStep, StateMachine
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Delivered, Transmit
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.messaging import MessagingProcess
-
-if TYPE_CHECKING:
-    from lab.simulator.machine import SimulatedMachine
 
 STEPS = tuple(
     f"{state.value} {happened.value}"

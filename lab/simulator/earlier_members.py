@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -28,14 +27,12 @@ from crmd.peer_messages import (
     ToRemote,
     TryToReach,
 )
+from ipc.time_units import Milliseconds
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.promises.fencing import FencingWatch
 from lab.simulator.replacing import replaced
 from lrmd.messages import ResourceTable
 from stonith.messages import ResetYourself
-
-if TYPE_CHECKING:
-    from ipc.time_units import Milliseconds
-    from lab.simulator.machine import SimulatedMachine
 
 _SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged, Dampened, OfRemote, ToRemote, TryToReach, Reached)
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ipc.log.record import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
+from lab.simulator.agents import SimulatedResources
+from lab.simulator.host import Host
 from lab.simulator.process import SimulatedProcess, SimulatedSocket
 from lrmd.events import (
     AgentsFound,
@@ -38,17 +38,15 @@ from lrmd.events import (
 from lrmd.executor import Executor
 from lrmd.messages import Cancel, Execute, Finished, Forget, Hello, Refused
 
-if TYPE_CHECKING:
-    from lab.simulator.machine import SimulatedMachine
-
 
 class ExecutorProcess(SimulatedProcess):
     """A simulated lrmd process."""
 
     name = "lrmd"
 
-    def __init__(self, machine: SimulatedMachine) -> None:
+    def __init__(self, machine: Host, resources: SimulatedResources) -> None:
         super().__init__(machine)
+        self._resources = resources
         self.core = Executor()
         self.listening = False
         self._told_view = 0
@@ -58,7 +56,7 @@ class ExecutorProcess(SimulatedProcess):
 
     def _begin(self) -> None:
         run = self.machine.disk.run
-        executions = self.machine.resources.executions
+        executions = self._resources.executions
         leftovers = []
         for run_id, note in sorted(run.notes.items()):
             alive = executions.get(run_id)
@@ -74,7 +72,7 @@ class ExecutorProcess(SimulatedProcess):
             Recovered(run.head, tuple(run.resources.values()), run.active_order, tuple(leftovers), self._wall())
         )
         self.listening = True
-        self.machine.executor_started(self)
+        self.machine.child_ready(self)
 
     def _wall(self) -> int:
         return self.machine.wall_seconds(self.world.now)
@@ -140,7 +138,7 @@ class ExecutorProcess(SimulatedProcess):
             case SpawnAgent():
                 self._spawn(effect)
             case SignalGroup():
-                self.machine.resources.signal(effect.run_id)
+                self._resources.signal(effect.run_id)
             case ReportResult():
                 if isinstance(effect.message, Finished):
                     self.machine.cluster.invariants.executor.reported(self.machine.name, effect.message, run.resources)
@@ -177,7 +175,7 @@ class ExecutorProcess(SimulatedProcess):
         operation = effect.operation
         self.world.trace(str(self), f"{operation.action} {operation.resource} [{operation.interval_ms}]")
         self.machine.cluster.invariants.executor.began(self.machine.name, operation)
-        self.machine.resources.spawn(effect.run_id, operation, lambda exited: self.post(exited, 1))
+        self._resources.spawn(effect.run_id, operation, lambda exited: self.post(exited, 1))
 
 
 def _event(event: object) -> Event:

@@ -4,24 +4,21 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from lab.simulator import coincidences
 from lab.simulator.agents import AgentFault as AgentFault
+from lab.simulator.infrastructure import Infrastructure
 from lab.simulator.journeys import journey
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.maintenance import start_by_hand, update_software
 from lab.simulator.network import Weather
 from lab.simulator.private_notes import private_notes
+from lab.simulator.process import SimulatedProcess
 from lab.simulator.remote_faults import RemoteFaults
 from lab.simulator.scenario import MOVABLE, PRIMITIVES, Fault
 from lab.simulator.slow_device import slow_device
 from lab.simulator.third_party import ARBITER, ROUTER
 from lrmd.messages import OcfExit
-
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.process import SimulatedProcess
 
 FAILURE_CODES = tuple(code for code in OcfExit if OcfExit.OK < code < OcfExit.DEGRADED and code != OcfExit.NOT_RUNNING)
 
@@ -35,7 +32,7 @@ AMID_LOOK_MS = 10
 class Injector:
     """Injects faults into a cluster. Each fault method returns a description for the trace."""
 
-    def __init__(self, cluster: SimulatedCluster) -> None:
+    def __init__(self, cluster: Infrastructure) -> None:
         self._cluster = cluster
         self._world = cluster.world
         self.providers: list[object] = [self, RemoteFaults(cluster)]

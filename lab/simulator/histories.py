@@ -7,21 +7,18 @@ import random
 import re
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING
 
 from cib.operations import query
 from cib.requests import Request
 from crmd.messages import ApplyCib, CibApplied, ClientReply, Failed
 from crmd.states import RECORDED, State
 from ipc import exit_codes
+from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.controller import ControllerProcess
+from lab.simulator.promises.broken import Invariant
 from lab.simulator.promises.history import Entries, Read, Write, wrong_reads, wrong_writes
+from lab.simulator.scenario import Storm
 
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.controller import ControllerProcess
-    from lab.simulator.scenario import Storm
-
-LINEARIZABLE, READS = 20, 21
 BEGIN_MS = 4_000
 PATIENCE_MS = 4_000
 """The time after which a client continues without a reply. The reply may still arrive."""
@@ -65,9 +62,9 @@ class Histories:
         assert dc.controller is not None
         end = _list_of(dc.controller)
         for text in wrong_writes(self._writes, end, watch.is_kept_aside):
-            watch.fail(LINEARIZABLE, text)
+            watch.fail(Invariant.LINEARIZABILITY, text)
         for text in wrong_reads(self._writes, self._reads):
-            watch.fail(READS, text)
+            watch.fail(Invariant.READ_YOUR_WRITES, text)
         scenario, answered = self._cluster.scenario, 0
         for write in self._writes:
             reached[f"writes {'without an answer' if write.outcome == 'unknown' else write.outcome}"] += 1

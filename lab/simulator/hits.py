@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
+from lab.simulator.agents import AgentFault
+from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.cluster import CorosyncCluster
+from lab.simulator.process import SimulatedProcess
 from lab.simulator.scenario import Fault
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from lab.simulator.agents import AgentFault
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.process import SimulatedProcess
 
 
 class Hits:

@@ -5,13 +5,8 @@ The transfer uses a separate network and needs no cluster software on the target
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from lrmd.messages import OcfExit
-
-if TYPE_CHECKING:
-    from lab.simulator.machine import SimulatedMachine
-    from lrmd.messages import Operation
+from lab.simulator.machine import SimulatedMachine
+from lrmd.messages import OcfExit, Operation
 
 STAYS, ARRIVES, ON_BOTH = "stays", "arrives", "on both"
 """The outcomes of a failed `migrate_to`. With `ON_BOTH`, a partial copy on the target keeps the guest's disk open."""
@@ -42,6 +37,10 @@ class Transfer:
         self._watch.arrived(target.name, guest)
         source.world.trace(target.name, f"{guest} arrives from {source.name} {failure}")
         return OcfExit.GENERIC if failure else OcfExit.OK
+
+    def interrupt(self) -> None:
+        """End the migration because its agent was killed, leaving a partial copy on the target."""
+        self.end(ON_BOTH)
 
     def _is_possible(self) -> bool:
         source, target = self._source, self._target

@@ -5,22 +5,19 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from lab.simulator.agents import AgentFault
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
+from lab.simulator.infrastructure import Infrastructure
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.scenario import GUESTS
-
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
 
 LOOK_MS = 10
 BEGINS_WITHIN_MS = 4_000
 MISHAP_WITHIN_MS = (50, 1_000, 3_300)
 
 
-def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
+def journey(cluster: Infrastructure, rng: random.Random) -> str:
     """Migrate a guest to another node. Four in ten migrations have no fault, to build up operation history."""
     guest = rng.choice(GUESTS)
     machines = list(cluster.machines.values())
@@ -48,7 +45,7 @@ class Journey:
 
     def __init__(
         self,
-        cluster: SimulatedCluster,
+        cluster: Infrastructure,
         guest: str,
         source: SimulatedMachine,
         target: SimulatedMachine,

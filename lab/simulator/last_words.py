@@ -2,28 +2,24 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from heartbeat.crash_announcement_plan import EMPTYING_MS_MAX, FINAL_ANNOUNCEMENTS, HOLDS_MS, QUICK_MS, pauses_ms
 from heartbeat.daemon.orphaned_resources import POLL_MS
+from heartbeat.messages import Member
 from heartbeat.packets import LastWord, Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
 from ipc.supervision import StopEverything
 from ipc.time_units import Milliseconds
 from lab.simulator.executor import ExecutorProcess
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from heartbeat.messages import Member
-    from lab.simulator.machine import SimulatedMachine
+from lab.simulator.machine import SimulatedMachine
 
 
 class StopAllExecutor(ExecutorProcess):
     """A simulated `lrmd --stop-all` process."""
 
     def __init__(self, machine: SimulatedMachine) -> None:
-        super().__init__(machine)
+        super().__init__(machine, machine.resources)
         # This executor is exempt from the time limit for reaching a supervisor.
         self.born_at = Milliseconds(self.born_at + EMPTYING_MS_MAX)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from heartbeat.events import (
     Booted,
@@ -25,11 +25,9 @@ from heartbeat.supervision.events import (
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Stream
 from lab.simulator.supervisor import SimulatedSupervisor
-
-if TYPE_CHECKING:
-    from lab.simulator.machine import SimulatedMachine
 
 FSYNC_MS = (1, 30)
 SLOW_FSYNC_MS = (50, 600)
@@ -42,6 +40,8 @@ Core = TypeVar("Core", bound=MessagingLayer[Any])
 
 class LayerProcess(SimulatedSupervisor, Generic[Core]):
     """The base class of simulated heartbeat processes that run a real messaging core."""
+
+    machine: SimulatedMachine
 
     def __init__(self, machine: SimulatedMachine, core: Core) -> None:
         super().__init__(machine)

@@ -7,15 +7,12 @@ connection. A powered-off machine is equally silent, and resets the connection a
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING
 
-from crmd.events import FromLink, LinkEnded
+from crmd.events import FromLink, Link, LinkEnded
 from lab.simulator.network import RESEND_MS
+from lab.simulator.process import SimulatedProcess
+from lab.simulator.remote_machine import SimulatedRemote
 from remoted.events import FromMember, MemberGone
-
-if TYPE_CHECKING:
-    from crmd.events import Link
-    from lab.simulator.process import SimulatedProcess
 
 SYN_AGAIN_MS = 1000
 ORPHAN_MS = 30_000
@@ -42,7 +39,10 @@ class _End:
 class SimulatedLink:
     """A connection from a controller to a remote node. It delivers in order and fails as a whole."""
 
-    def __init__(self, controller: SimulatedProcess, link: Link) -> None:
+    def __init__(self, controller: SimulatedProcess, link: Link, remote: SimulatedRemote | None) -> None:
+        """Begin to connect. If `remote` is None, no machine has the address and the attempt never completes."""
+        self.controller = controller
+        self._remote = remote
         self._cluster = controller.machine.cluster
         self._world = controller.world
         self._link = link
@@ -64,7 +64,7 @@ class SimulatedLink:
         controller, passes = self.member.process, self._cluster.network.stream_passes
         if self.member.closed_at is not None or not controller.alive:
             return
-        here, machine = controller.machine.name, self._cluster.remotes.get(self._link.node)
+        here, machine = controller.machine.name, self._remote
         if machine is None or not machine.powered or not (passes(here, machine.name) and passes(machine.name, here)):
             self._world.after(SYN_AGAIN_MS, self._connect)
         elif machine.stranger:

@@ -2,78 +2,52 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Protocol
 
+from crmd.messages import ClusterState
 from heartbeat.supervision.events import StopNodeAsked
-from ipc.log.record import Note, render
-from lab.simulator.agents import SimulatedResources
-from lab.simulator.controller import ControllerProcess
-from lab.simulator.disk import Disk
+from lab.simulator.agents import AgentServices, SimulatedResources
+from lab.simulator.controller import ControllerProcess, ControllerServices
 from lab.simulator.executor import ExecutorProcess
+from lab.simulator.host import Environment
+from lab.simulator.inspection import ProcessView
 from lab.simulator.process import SimulatedProcess, SimulatedSocket
+from lab.simulator.supervisor import SimulatedSupervisor, SupervisorHost
+from lab.simulator.third_party import ArbiterMachine, Router
 from lab.simulator.watchdog import SimulatedWatchdog
-from lab.simulator.world import BOOT_OFFSET_MS
-
-if TYPE_CHECKING:
-    from crmd.messages import ClusterState
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.supervisor import SimulatedSupervisor
+from lrmd.events import ContainerDied
 
 RECONNECT_MS = 100
 WELCOME_MS = 20_000
 """How long a child waits for the messaging layer to answer."""
-COUNTED_NOTES: dict[str, str] = {
-    "dc.elected": "elections",
-    "transition.aborted": "aborted transitions",
-    "order.stale": "refused stale orders",
-    "order.refused": "refused orders",
-    "transition.begins": "transitions",
-    "self-stop.begin": "executors that gave up",
-    "node.gives_up": "nodes that gave up",
-    "operation.unknown": "operations without a result",
-    "action.lost": "lost actions",
-    "fence.failed": "failed fencings",
-    "join.fetch": "CIBs taken from another node",
-    "join.gone": "members that did not join",
-    "node.paused": "lives ended by a pause",
-    "node.dropped": "lives ended by the word of others",
-    "node.stalled": "lives ended by a silent Corosync",
-    "peer.silent": "members found silent",
-    "view.renewed": "views ended for a message",
-    "quorum.left_behind": "nodes left behind by a one-way cut",
-    "schedule.failed": "workers that died",
-    "view.round_failed": "failed rounds of agreement",
-    "remote.sought": "lost links",
-    "remote.rival": "splits that a remote machine showed",
-    "machine.empties": "remote machines that stopped everything",
-    "guest.down": "guests that were recovered",
-    "cib.refused": "refused writes of a DC",
-}
-"""The coverage counter that each log event increments."""
 NOTICE_MS = (1_000, 10_000)
 """How long a node keeps running after it is cut off from its disks."""
 INIT_RESTART_MS = (500, 4000)
 """How long init takes to restart a crashed heartbeat daemon."""
 
 
-class SimulatedMachine:
+class MachineCluster(Environment, AgentServices, ControllerServices, Protocol):
+    """The cluster as its machines and their daemons use it."""
+
+    machines: dict[str, SimulatedMachine]
+    all_machines: dict[str, SimulatedMachine]
+    arbiter: ArbiterMachine
+    router: Router
+
+    def make_messaging(self, machine: SimulatedMachine) -> SimulatedSupervisor: ...
+    def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None: ...
+    def resource_changed(self, machine: SimulatedMachine, resource: str) -> None: ...
+    def guest_moved(self, resource: str, host: SimulatedMachine) -> None: ...
+
+
+class SimulatedMachine(SupervisorHost):
     """A simulated node. It is off until `power_on` is called."""
 
-    is_member = True
+    cluster: MachineCluster
 
-    def __init__(self, name: str, cluster: SimulatedCluster) -> None:
-        self.name = name
-        self.cluster = cluster
-        self.world = cluster.world
-        self.disk = Disk()
-        self.resources = SimulatedResources(self)
-        self.powered = False
-        self.paused = False
-        self.busy_until_us = 0
-        self.cut_off = False
-        """Whether fabric fencing has cut the running node off from the shared disks."""
-        self.boots = 0
-        self.booted_at = 0
+    def __init__(self, name: str, cluster: MachineCluster) -> None:
+        super().__init__(name, cluster)
+        self.resources = SimulatedResources(self, cluster)
         self.wanted = False
         """Whether init keeps the messaging layer running."""
         self.messaging: SimulatedSupervisor | None = None
@@ -87,17 +61,8 @@ class SimulatedMachine:
         """For each generation of the heartbeat daemon, the boot count at which it ran."""
         self.ended_empty: set[int] = set()
         """The generations that shut down cleanly and left no resource running."""
-        self.clock_error_ms = 0
-        self.worker_deaths = 0
-        """The number of upcoming scheduler runs in which the scheduler process crashes."""
-        self._pids = 0
         self._paused_at = 0
         self._connections: list[SimulatedSocket] = []
-
-    def next_pid(self) -> int:
-        """Return a process id that this machine has never used."""
-        self._pids += 1
-        return self._pids
 
     # -- power -----------------------------------------------------------------------------------------------------
 
@@ -108,7 +73,7 @@ class SimulatedMachine:
         self.cut_off = False
         self.boots += 1
         self.booted_at = self.world.now
-        self.cluster.power_changed(self)
+        self._power_changed()
         self.start_messaging()
 
     def power_off(self, reason: str) -> None:
@@ -118,7 +83,7 @@ class SimulatedMachine:
         self.powered = False
         self.paused = False
         self.watchdog.disarm()
-        self.cluster.power_changed(self, reason)
+        self._power_changed(reason)
         self.cluster.invariants.interruption.node_down(self.name, reason)
         self.cluster.network.vanish(self.name)
         for process in self.processes():
@@ -128,6 +93,11 @@ class SimulatedMachine:
         self.cluster.invariants.cib.forget(self.name)
         self.resources.power_off()
         self.disk.power_cut()
+
+    def _power_changed(self, reason: str = "") -> None:
+        self.world.trace(self.name, "power on" if self.powered else f"power off: {reason}")
+        for observer in self.cluster.observers:
+            observer.on_power(self, reason)
 
     def lose_disks(self) -> None:
         """Cut the node off from the shared disks. It resets itself after a delay."""
@@ -178,17 +148,12 @@ class SimulatedMachine:
         if self.controller is not None:
             self.controller.clock_set()
 
-    def wall_seconds(self, at: int) -> int:
-        """Convert a virtual time to this machine's wall clock time in seconds."""
-        return (at + BOOT_OFFSET_MS + self.clock_error_ms) // 1000
+    def resource_changed(self, resource: str) -> None:
+        self.cluster.resource_changed(self, resource)
 
-    def note(self, process: SimulatedProcess, note: Note) -> None:
-        """Trace and count a core's log record."""
-        self.world.trace(str(process), render(note))
-        self.cluster.noted(process, note)
-        name = COUNTED_NOTES.get(note.event)
-        if name is not None:
-            self.world.reached[name] += 1
+    def container_died(self, resource: str) -> None:
+        if self.executor is not None:
+            self.executor.post(ContainerDied(resource))
 
     def processes(self) -> list[SimulatedProcess]:
         """Return the machine's live processes."""
@@ -197,8 +162,9 @@ class SimulatedMachine:
 
     # -- processes -------------------------------------------------------------------------------------------------
 
-    def process_died(self, process: SimulatedProcess, reason: str) -> None:
+    def process_died(self, process: ProcessView, reason: str) -> None:
         """Close a dead process's connections and notify its parent."""
+        assert isinstance(process, SimulatedProcess)
         for connection in list(self._connections):
             if process in connection.ends:
                 connection.end(process)
@@ -228,23 +194,20 @@ class SimulatedMachine:
     def spawn(self, kind: str) -> SimulatedProcess | None:
         """Start lrmd or crmd. Return None if a previous instance still holds the lock."""
         if kind == "crmd" and self.controller is None:
-            self.controller = ControllerProcess(self)
+            self.controller = ControllerProcess(self, self.resources, self.cluster)
+            for observer in self.cluster.observers:
+                observer.on_controller_start(self.name)
             return self.controller
         if kind == "lrmd" and self.executor is None:
-            self.executor = ExecutorProcess(self)
+            self.executor = ExecutorProcess(self, self.resources)
             return self.executor
         return None
 
-    def executor_started(self, process: ExecutorProcess) -> None:
-        """Connect a new executor to its supervisor and to the controller."""
+    def child_ready(self, process: ProcessView) -> None:
+        assert isinstance(process, ExecutorProcess | ControllerProcess)
         self._attach(process)
         if self.controller is not None:
             self._join_executor(self.controller)
-
-    def controller_started(self, process: ControllerProcess) -> None:
-        """Connect a new controller to heartbeat and to the executor."""
-        self._attach(process)
-        self._join_executor(process)
 
     def _join_executor(self, controller: ControllerProcess) -> None:
         executor = self.executor

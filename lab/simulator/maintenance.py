@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import random
-from typing import TYPE_CHECKING
 
+from lab.simulator.infrastructure import Infrastructure
 from lab.simulator.scenario import PRIMITIVES
-
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
 
 SET_MS = (1_000, 3_000)
 """The delay between enabling maintenance mode and stopping the first node."""
@@ -19,7 +16,7 @@ UPDATED_MAX = 5
 """The most nodes in one update. With more, the update would outlast the run's fault phase."""
 
 
-def update_software(cluster: SimulatedCluster, rng: random.Random) -> str:
+def update_software(cluster: Infrastructure, rng: random.Random) -> str:
     """Restart the cluster services of one or more nodes in maintenance mode."""
     world = cluster.world
     names = list(cluster.scenario.nodes)
@@ -38,7 +35,7 @@ def update_software(cluster: SimulatedCluster, rng: random.Random) -> str:
     return f"{' '.join(chosen)}, until {end} ms"
 
 
-def start_by_hand(cluster: SimulatedCluster, rng: random.Random) -> str:
+def start_by_hand(cluster: Infrastructure, rng: random.Random) -> str:
     """Start a service while a node's cluster services are stopped, as a package upgrade might.
 
     The resulting second instance is not a violation, but the cluster must eventually stop it.

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple
 
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.large_cluster import DEADTIME_MS, EVENT_US
 from lab.simulator.scenario import Scenario, connection, names
 from lab.simulator.world import World
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 LIMIT_MS = 120_000
 _CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>

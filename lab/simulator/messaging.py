@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
 
 from heartbeat.events import (
     AddressAnswered,
@@ -16,7 +15,7 @@ from heartbeat.events import (
 )
 from heartbeat.messages import ClusterSettings, ViewInstalled, ViewLost
 from heartbeat.node import HeartbeatNode
-from heartbeat.packets import Heartbeat, LastWord
+from heartbeat.packets import Heartbeat, LastWord, Packet
 from heartbeat.supervision.events import (
     ToController,
 )
@@ -25,12 +24,9 @@ from heartbeat.timing import Timing
 from ipc.time_units import Milliseconds
 from lab.simulator.last_words import LastWords
 from lab.simulator.layer import LayerProcess
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.promises.views import ViewWatch
 from lab.simulator.third_party import ARBITER, PING_MS
-
-if TYPE_CHECKING:
-    from heartbeat.packets import Packet
-    from lab.simulator.machine import SimulatedMachine
 
 
 class MessagingProcess(LayerProcess[HeartbeatNode]):

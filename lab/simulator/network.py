@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import functools
 from collections import Counter
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from lab.simulator.world import World
+from lab.simulator.world import World
 
 BREAK_AFTER_MS = (200, 1500)
 """How long the ends of a stream take to detect a cut, given the daemon's TCP timeouts."""

@@ -5,12 +5,14 @@ It lets a test control the order and exact timing of the events that crmd and lr
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import Protocol
 
 from heartbeat.events import ControllerSaid
-from heartbeat.file_changes import TakeFiles
+from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import (
     NO_QUORUM,
+    ClusterSettings,
     Delivered,
     KnownDown,
     Member,
@@ -31,19 +33,35 @@ from heartbeat.supervision.events import ChildAttached, ProcessExited
 from heartbeat.views.departed_nodes import Departed
 from ipc.supervision import ViewState
 from ipc.time_units import Milliseconds
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.supervisor import SimulatedSupervisor
 
-if TYPE_CHECKING:
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.stage import Stage
-
 MESSAGE_MS = 1
+
+
+class Script(Protocol):
+    """The cluster-wide decisions that a test makes in place of the membership protocol. `Stage` implements them."""
+
+    voters: tuple[str, ...]
+    settings: ClusterSettings
+    quorum_of: Callable[[tuple[str, ...]], Quorum]
+    take_files: Callable[[str, TakeFiles], FilesTaken] | None
+
+    def next_generation(self, name: str) -> int: ...
+    def transmit(self, sender: str, to: tuple[str, ...], message: Transmit) -> None: ...
+    def tell_peers(self, name: str, state: PeerState) -> None: ...
+    def peer_state(self, name: str) -> PeerState: ...
+    def votes(self, name: str, nodes: tuple[str, ...]) -> None: ...
+    def leaves(self, name: str, leave: tuple[str, ...]) -> None: ...
+    def log(self, text: str) -> None: ...
 
 
 class PlayedMessaging(SimulatedSupervisor):
     """A scripted replacement for the heartbeat daemon."""
 
-    def __init__(self, machine: SimulatedMachine, stage: Stage) -> None:
+    machine: SimulatedMachine
+
+    def __init__(self, machine: SimulatedMachine, stage: Script) -> None:
         super().__init__(machine)
         self._stage = stage
         self.view: View | None = None

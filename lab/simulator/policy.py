@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
+from cib.patches.patch import Patch
 from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
+from lab.simulator.promises.broken import Invariant, Watch
 from pengine.wire import ApplyPatch, LoadDocument, Outcome, Refused, WorkerRequest, decode_reply, encode_request
 from pengine.wire import Schedule as Question
 from pengine.worker import Worker
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from cib.patches.patch import Patch
-    from lab.simulator.promises.broken import Watch
 
 
 class PolicyProcess:
@@ -50,7 +46,10 @@ class PolicyProcess:
                 return Scheduled(wanted.request, graph, notes, plans, topics)
             case Refused(_, reason, is_invalid):
                 if not is_invalid:
-                    self._watch.fail(3, f"{self._node}: the scheduler's CIB differs from the controller's: {reason}")
+                    self._watch.fail(
+                        Invariant.REPLICA_AGREEMENT,
+                        f"{self._node}: the scheduler's CIB differs from the controller's: {reason}",
+                    )
                 return ScheduleFailed(wanted.request, reason)
             case other:
                 raise AssertionError(f"unexpected reply from the scheduler: {other}")

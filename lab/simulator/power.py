@@ -6,15 +6,10 @@ A `switch` has one outlet per node. With `supplies`, each node has two power sup
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
+from lab.simulator.machine import MachineCluster, SimulatedMachine
 from lrmd.messages import Operation
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
 
 _METADATA = """<?xml version="1.0" ?>
 <resource-agent name="fence_sim" shortdesc="simulated power switch">
@@ -40,7 +35,7 @@ BOOT_MS = (4000, 15000)
 class Power:
     """Executes the requests of simulated fence agents, and reports success only after acting."""
 
-    def __init__(self, cluster: SimulatedCluster) -> None:
+    def __init__(self, cluster: MachineCluster) -> None:
         self._cluster = cluster
         self.failures_left = 0
         self.hangs = False

@@ -4,21 +4,18 @@ from __future__ import annotations
 
 import random
 from functools import partial
-from typing import TYPE_CHECKING
 
 from crmd.events import ClientAsked
 from crmd.messages import UpdateAttribute
+from lab.simulator.infrastructure import Infrastructure
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.promises.private import AGENT, POSITION
-
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
 
 LASTS_MS = (5_000, 25_000)
 PAUSE_MS = (50, 1_500)
 
 
-def private_notes(cluster: SimulatedCluster, rng: random.Random) -> str:
+def private_notes(cluster: Infrastructure, rng: random.Random) -> str:
     """Make an agent on each node write increasing values to a private attribute for a while."""
     lasts = rng.randint(*LASTS_MS)
     for machine in cluster.machines.values():

@@ -4,14 +4,20 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from ipc.timers import TimerFired
+from lab.simulator.host import Host
+from lab.simulator.world import World
 
-if TYPE_CHECKING:
-    from lab.simulator.links import SimulatedLink
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.world import World
+
+class RemoteLink(Protocol):
+    """A connection between a controller and the daemon of a remote node."""
+
+    controller: SimulatedProcess
+
+    def send(self, sender: SimulatedProcess, message: object) -> None: ...
+    def close(self, closer: SimulatedProcess) -> None: ...
 
 
 class SimulatedProcess:
@@ -19,13 +25,14 @@ class SimulatedProcess:
 
     name = "process"
 
-    def __init__(self, machine: SimulatedMachine) -> None:
+    def __init__(self, machine: Host) -> None:
         self.machine = machine
+        self.node = machine.name
         self.world: World = machine.world
         self.pid = machine.next_pid()
         self.alive = True
         self.born_at = machine.world.now
-        self.links: dict[object, SimulatedLink] = {}
+        self.links: dict[object, RemoteLink] = {}
         """The connections between controllers and remote nodes, keyed by this process's identifier for each."""
         self._timers: dict[str, object] = {}
         self._backlog: list[Callable[[], None]] = []

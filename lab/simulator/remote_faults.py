@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import random
+from collections.abc import Iterable
 
+from lab.simulator.infrastructure import Infrastructure
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.remote_machine import SimulatedRemote
 from lab.simulator.scenario import LAUNCHER
-
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Iterable
-
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.remote_machine import SimulatedRemote
 
 OWNER_AWAY_MS = 12_000
 """The longest time for which a connecting member is off, stopped or stalled."""
@@ -21,7 +17,7 @@ OWNER_AWAY_MS = 12_000
 class RemoteFaults:
     """Injects faults that concern remote nodes. Each public method is one kind of fault."""
 
-    def __init__(self, cluster: SimulatedCluster) -> None:
+    def __init__(self, cluster: Infrastructure) -> None:
         self._cluster = cluster
         self._world = cluster.world
 

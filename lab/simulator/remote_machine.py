@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from itertools import count
-from typing import TYPE_CHECKING
 
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecutor
 from crmd.peer_messages import RemoteState
@@ -11,8 +10,10 @@ from heartbeat.supervision.events import ChildAttached, ProcessExited
 from ipc.log.record import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
+from lab.simulator.executor import ExecutorProcess
 from lab.simulator.last_words import StopAllExecutor
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.machine import MachineCluster, SimulatedMachine
+from lab.simulator.process import RemoteLink, SimulatedSocket
 from lab.simulator.supervisor import SimulatedSupervisor
 from remoted.events import (
     VIEW,
@@ -30,12 +31,6 @@ from remoted.events import (
 from remoted.lease import NO_LEASE, Lease
 from remoted.machine import RemoteMachine
 
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.executor import ExecutorProcess
-    from lab.simulator.links import SimulatedLink
-    from lab.simulator.process import SimulatedSocket
-
 EXECUTOR_AGAIN_MS = 100
 
 
@@ -44,7 +39,7 @@ class SimulatedRemote(SimulatedMachine):
 
     is_member = False
 
-    def __init__(self, name: str, cluster: SimulatedCluster, launcher: str = "") -> None:
+    def __init__(self, name: str, cluster: MachineCluster, launcher: str = "") -> None:
         """For a guest node, `launcher` is the resource that runs it."""
         super().__init__(name, cluster)
         self.launcher = launcher
@@ -71,7 +66,7 @@ class SimulatedRemote(SimulatedMachine):
     def holder(self) -> str:
         """The owner, or an empty string if its controller has died without the remote node noticing."""
         links = self.daemon.links.values() if self.daemon is not None else ()
-        alive = (each.member.process.machine.name for each in links if each.member.process.alive)
+        alive = (each.controller.node for each in links if each.controller.alive)
         return self.owner if self.owner in alive else ""
 
     def start_messaging(self) -> None:
@@ -117,6 +112,7 @@ class SimulatedRemote(SimulatedMachine):
 class RemotedProcess(SimulatedSupervisor):
     """A simulated pacekeeper-remoted process, which supervises and controls its executor."""
 
+    machine: SimulatedMachine
     name = "remoted"
 
     def __init__(self, machine: SimulatedRemote) -> None:
@@ -141,7 +137,7 @@ class RemotedProcess(SimulatedSupervisor):
         executor = self.machine.executor
         return self._emptying is None and not self.stalled and executor is not None and not executor.stalled
 
-    def accept(self, link: SimulatedLink) -> int:
+    def accept(self, link: RemoteLink) -> int:
         """Accept a member's connection and return its identifier."""
         number = next(self._link_numbers)
         self.links[number] = link

@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
-from lab.simulator.clients import MARK
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.combined import features
 from lab.simulator.combined.cluster import CombinedCluster, CombinedOnCorosync
 from lab.simulator.corosync.cluster import CorosyncCluster
-from lab.simulator.promises.broken import InvariantBroken
-from lab.simulator.scenario import COMBINED, SETTLE_MS, make
+from lab.simulator.promises.broken import Invariant, InvariantBroken
+from lab.simulator.scenario import COMBINED, MARK, SETTLE_MS, make
 from lab.simulator.storm import StormCluster
 from lab.simulator.world import World
 
@@ -140,7 +139,7 @@ def _settle(cluster: SimulatedCluster) -> None:
             if cluster.scenario.habits:
                 cluster.clients.put_at("1")
             cluster.clients.cleanup()
-    cluster.invariants.rest.fail(7, f"{SETTLE_MS // 1000} s after the last fault: {reason}")
+    cluster.invariants.fail(Invariant.CONVERGENCE, f"{SETTLE_MS // 1000} s after the last fault: {reason}")
 
 
 def _check_end(cluster: SimulatedCluster) -> None:

@@ -14,6 +14,8 @@ FAULTS_END_MS = 110_000
 """The time at which all faults are repaired. The cluster must then converge within `SETTLE_MS`."""
 SETTLE_MS = 150_000
 
+MARK = "mark-"
+"""The name prefix of the cluster options that clients add to test durability."""
 MARKS = 10
 """The number of configuration changes that clients make in a run."""
 
@@ -250,6 +252,11 @@ class Scenario:
     watchdog_ms: int = 2_000
     storm: Storm | None = None
     features: Features | None = None
+    is_known_safe: bool = True
+    """Whether the configuration is known to be safe, so that a double start or a needless fencing is a software defect.
+
+    A user's configuration may permit such events. For it, only the checks that hold for any configuration apply.
+    """
 
     @property
     def is_exclusive(self) -> bool:

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import random
 
-if TYPE_CHECKING:
-    import random
-
-    from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.infrastructure import Infrastructure
 
 LASTS_MS = 40_000
 LOOK_MS = 200
 
 
-def slow_device(cluster: SimulatedCluster, rng: random.Random) -> str:
+def slow_device(cluster: Infrastructure, rng: random.Random) -> str:
     """Cut a node's power, then make nodes boot quickly and the fence device slow for a while."""
     machine = cluster.machines[rng.choice(cluster.scenario.nodes)]
     slow = (rng.randint(3_000, 6_000), rng.randint(6_000, 14_000))

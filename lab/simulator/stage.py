@@ -8,34 +8,30 @@ from __future__ import annotations
 
 import random
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
-from crmd.events import ClientAsked
+from crmd.controller import Controller
+from crmd.events import ClientAsked, Event, Scheduled
+from crmd.messages import ClientReply, ClientRequest, ClusterState
+from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import ClusterSettings, Member, PeerState, Quorum, Transmit, View
+from ipc.log.record import Note
 from ipc.supervision import ViewState
 from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.disk import SimulatedRunDirectory
+from lab.simulator.inspection import ProcessView
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.observer import Observer
 from lab.simulator.played import MESSAGE_MS, PlayedMessaging
 from lab.simulator.power import Power
 from lab.simulator.scenario import Scenario
 from lab.simulator.tempo import steady
 from lab.simulator.world import World
 from lrmd.events import ViewChanged
+from lrmd.executor import Executor
 from lrmd.messages import OcfExit, Operation
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from crmd.controller import Controller
-    from crmd.events import Event, Scheduled
-    from crmd.messages import ClientReply, ClientRequest, ClusterState
-    from heartbeat.file_changes import FilesTaken, TakeFiles
-    from ipc.log.record import Note
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.process import SimulatedProcess
-    from lrmd.executor import Executor
-    from pengine.graph import Graph
+from pengine.graph import Graph
 
 SETTINGS = ClusterSettings(deadtime_ms=1000)
 DEVICE = "fence"
@@ -43,7 +39,7 @@ DEVICE = "fence"
 _AGENT = re.compile(r"(\S+) (\S+) \[(\d+)\]")
 
 
-class Stage(SimulatedCluster):
+class Stage(SimulatedCluster, Observer):
     """A cluster that a test controls step by step. `trace` lists its events for assertions and debugging."""
 
     def __init__(
@@ -93,6 +89,7 @@ class Stage(SimulatedCluster):
             steady(),
         )
         self.power = _PlayedPower(self)
+        self.observers = [self]
 
     # -- time ------------------------------------------------------------------------------------------------------
 
@@ -343,20 +340,20 @@ class Stage(SimulatedCluster):
         kind = "slow" if code < 0 else "lost" if code == OcfExit.UNKNOWN else "fail"
         return AgentFault(kind, 1, code, lasts_ms=lasts_ms)
 
-    def answered(self, node: str, client: int, reply: ClientReply) -> None:
+    def on_reply(self, node: str, client: int, reply: ClientReply) -> None:
         """Record a reply to a client in `answers`."""
         self.answers.append((node, client, reply))
 
-    def decided(self, node: str, answer: Scheduled) -> None:
+    def on_schedule(self, node: str, answer: Scheduled) -> None:
         """Record a transition graph in `graphs` and trace its actions."""
         self.graphs.append((self.world.now, node, answer.graph))
         actions = [action for synapse in answer.graph.synapses for action in synapse.actions]
         keys = [f"{each.task_key}@{each.node_name}" for each in actions if each.kind != "pseudo_event"]
         self.log(f"{node} schedule {answer.request}: {' '.join(keys)}")
 
-    def noted(self, process: SimulatedProcess, note: Note) -> None:
+    def on_log(self, process: ProcessView, note: Note) -> None:
         """Record a log event in `notes`, and trace it if it would appear in the log of crmd or remoted."""
-        name = process.machine.name if process.name == "crmd" else str(process)
+        name = process.node if process.name == "crmd" else str(process)
         self.notes.append((self.world.now, name, note))
         if note.level != "debug" and process.name in ("crmd", "remoted"):
             self.log(f"{name} {note.level} {note.event}: {note.text}")
@@ -412,7 +409,7 @@ class Stage(SimulatedCluster):
 
 
 class _Told(World):
-    """Hands on what agents begin to do."""
+    """Copies the beginning of each agent operation to the scripted cluster's trace."""
 
     def __init__(self, stage: Stage, seed: int) -> None:
         super().__init__(seed)

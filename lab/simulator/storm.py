@@ -7,21 +7,18 @@ from __future__ import annotations
 
 import random
 from functools import partial
-from typing import TYPE_CHECKING
 
+from ipc.log.record import Note
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.coverage import CountingMessaging, PeerMessages
 from lab.simulator.histories import BEGIN_MS, Histories, with_the_list
 from lab.simulator.hits import Hits
-from lab.simulator.scenario import Fault, configuration
-
-if TYPE_CHECKING:
-    from ipc.log.record import Note
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.process import SimulatedProcess
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.supervisor import SimulatedSupervisor
-    from lab.simulator.world import World
+from lab.simulator.inspection import ProcessView
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.observer import Observer
+from lab.simulator.scenario import Fault, Scenario, configuration
+from lab.simulator.supervisor import SimulatedSupervisor
+from lab.simulator.world import World
 
 LOOK_MS = 100
 RECOVERY_MS = 12_000
@@ -32,7 +29,7 @@ NO_FAULTS = ("graceful_stop", "owner_stops", "remote_stops", "request")
 """The administrators' actions, which are not counted as faults."""
 
 
-class StormCluster(SimulatedCluster):
+class StormCluster(SimulatedCluster, Observer):
     """A simulated cluster that suffers bursts of faults while clients write and read its CIB."""
 
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"") -> None:
@@ -43,6 +40,7 @@ class StormCluster(SimulatedCluster):
         self._histories = Histories(self, scenario.storm)
         self.hits = Hits(self)
         self._messages = PeerMessages()
+        self.observers.append(self)
 
     def start(self) -> None:
         """Start the cluster, and begin the storm once its services are running."""
@@ -62,11 +60,11 @@ class StormCluster(SimulatedCluster):
         """Create a messaging daemon that records coverage."""
         return CountingMessaging(machine, self._messages)
 
-    def noted(self, process: SimulatedProcess, note: Note) -> None:
+    def on_log(self, process: ProcessView, note: Note) -> None:
         """Count each log event as a measure of code coverage."""
         self.world.reached[f"note {note.event}"] += 1
         if note.event == "cib.diverged":
-            self._histories.kept_aside[process.machine.name] += 1
+            self._histories.kept_aside[process.node] += 1
 
     def heal(self) -> None:
         """Count the faults that have taken effect, then repair all faults."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from abc import abstractmethod
 
 from heartbeat.events import ControllerSaid
 from heartbeat.supervision.events import (
@@ -13,22 +13,31 @@ from heartbeat.supervision.events import (
     ProcessStarted,
 )
 from ipc.supervision import ExecutorState
+from lab.simulator.controller import ControllerProcess
+from lab.simulator.executor import ExecutorProcess
+from lab.simulator.host import Host
 from lab.simulator.process import SimulatedProcess, SimulatedSocket
 
-if TYPE_CHECKING:
-    from lab.simulator.controller import ControllerProcess
-    from lab.simulator.executor import ExecutorProcess
-    from lab.simulator.machine import SimulatedMachine
-
 TAKES_THE_LOCK_MS = (10, 100)
+
+
+class SupervisorHost(Host):
+    """A machine on which a supervisor can start child processes and connect to them."""
+
+    @abstractmethod
+    def spawn(self, kind: str) -> SimulatedProcess | None: ...
+
+    @abstractmethod
+    def connect(self, first: SimulatedProcess, second: SimulatedProcess) -> SimulatedSocket: ...
 
 
 class SimulatedSupervisor(SimulatedProcess):
     """The base class of simulated parent daemons. Subclasses handle their children's events in `dispatch`."""
 
     name = "heartbeat"
+    machine: SupervisorHost
 
-    def __init__(self, machine: SimulatedMachine) -> None:
+    def __init__(self, machine: SupervisorHost) -> None:
         super().__init__(machine)
         self.children: set[int] = set()
         """The pids of the processes that this supervisor started."""

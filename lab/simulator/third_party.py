@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from heartbeat.events import ArbiterSaid
 from heartbeat.messages import Member
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from heartbeat.tiebreak.messages import Ask
-    from ipc.time_units import Milliseconds
-    from lab.simulator.cluster import SimulatedCluster
+from heartbeat.tiebreak.messages import Ask
+from ipc.time_units import Milliseconds
+from lab.simulator.network import Network
+from lab.simulator.world import World
 
 ARBITER, ROUTER = "arbiter", "router"
 """The tiebreakers' names in the simulated network."""
@@ -25,8 +22,10 @@ PING_MS = 200
 class ArbiterMachine:
     """A simulated arbiter daemon with the real core. It serves requests in order and stores votes before replying."""
 
-    def __init__(self, cluster: SimulatedCluster) -> None:
-        self._cluster = cluster
+    def __init__(self, world: World, send: Callable[[str, object], None]) -> None:
+        """`send(node, event)` sends a reply over the network."""
+        self._world = world
+        self._send = send
         self._disk: dict[str, CastingVote] = {}
         self._life = 0
         self._core: Arbiter | None = None
@@ -36,7 +35,7 @@ class ArbiterMachine:
     def start(self) -> None:
         """Start the arbiter with the votes that are on its disk."""
         self._life += 1
-        self._core = Arbiter(Member(ARBITER, self._life), self._disk, self._cluster.world.now)
+        self._core = Arbiter(Member(ARBITER, self._life), self._disk, self._world.now)
         self._waiting.clear()
         self._busy = False
 
@@ -54,7 +53,7 @@ class ArbiterMachine:
         if self._core is None or self._busy or not self._waiting:
             return
         name, question = self._waiting.popleft()
-        answer = self._core.handle_request(question, self._cluster.world.now)
+        answer = self._core.handle_request(question, self._world.now)
         life, votes = self._life, dict(self._core.votes)
 
         def synced() -> None:
@@ -62,26 +61,27 @@ class ArbiterMachine:
                 return
             self._disk, self._busy = votes, False
             if answer is not None:
-                self._cluster.tell(name, ArbiterSaid(answer))
+                self._send(name, ArbiterSaid(answer))
             self._work()
 
         if votes == self._disk:
             synced()
         else:
             self._busy = True
-            self._cluster.world.after(self._cluster.world.delay(*FSYNC_MS), synced)
+            self._world.after(self._world.delay(*FSYNC_MS), synced)
 
 
 class Router:
     """A simulated host that answers pings."""
 
-    def __init__(self, cluster: SimulatedCluster) -> None:
-        self._cluster = cluster
+    def __init__(self, world: World, network: Network) -> None:
+        self._world = world
+        self._network = network
         self.answers = True
 
     def ping(self, name: str, answered: Callable[[Milliseconds], None]) -> None:
         """Ping the router from a node, and call `answered` with the send time if the reply arrives."""
-        network, asked_at = self._cluster.network, self._cluster.world.now
+        network, asked_at = self._network, self._world.now
 
         def arrive() -> None:
             if self.answers:

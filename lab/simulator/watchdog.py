@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from lab.simulator.machine import SimulatedMachine
+from lab.simulator.host import Host
 
 LATE_MS = (0, 200)
 """How long after its timeout the watchdog may fire."""
@@ -14,7 +11,7 @@ LATE_MS = (0, 200)
 class SimulatedWatchdog:
     """A watchdog device that is armed when it is first fed."""
 
-    def __init__(self, machine: SimulatedMachine) -> None:
+    def __init__(self, machine: Host) -> None:
         self._machine = machine
         self._food = 0
         """The number of times that the watchdog has been fed."""

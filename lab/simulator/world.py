@@ -15,8 +15,8 @@ BOOT_OFFSET_MS = 1_700_000_000_000
 class World:
     """A deterministic event loop. Events run in order of time and then of insertion, so a seed replays exactly."""
 
-    def __init__(self, seed: int, *, verbose: bool = False) -> None:
-        """With `verbose`, keep the trace's lines in addition to its digest."""
+    def __init__(self, seed: int, *, verbose: bool = False, traced: bool = True) -> None:
+        """With `verbose`, keep the trace's lines in addition to its digest. Without `traced`, keep neither."""
         self.seed = seed
         self.now = Milliseconds(0)
         self.rng = random.Random(seed)
@@ -26,6 +26,7 @@ class World:
         self._entries = 0
         self._digest = blake2b(digest_size=16)
         self._verbose = verbose
+        self._traced = traced
         self.lines: list[str] = []
 
     def after(self, delay_ms: int, action: Callable[[], object]) -> None:
@@ -59,6 +60,8 @@ class World:
 
     def trace(self, who: str, what: str) -> None:
         """Add a line to the trace."""
+        if not self._traced:
+            return
         line = f"{self.now / 1000:10.3f} {who:12} {what}"
         self._digest.update(line.encode())
         if self._verbose:

@@ -24,7 +24,10 @@ def test_a_campaign_resumes_counts_by_version_and_retries_failures_on_new_code(t
         def run_many(seeds, jobs, seconds):
             ran.extend(map(COMBINED.index, seeds))
             reached = Counter({"faults": 15, "hits": 10})
-            return [SeedResult(s, "promise 1" * (s == COMBINED[3] and code == "old"), "", 0, reached) for s in seeds]
+            return [
+                SeedResult(s, "invariant single-active" * (s == COMBINED[3] and code == "old"), "", 0, reached)
+                for s in seeds
+            ]
 
         monkeypatch.setattr(campaign, "run_many", run_many)
         monkeypatch.setattr(campaign, "code_digest", lambda root: code)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from lab.simulator.clients import MARK
+from lab.simulator.scenario import MARK
 from tests.simulation.scripted_ring import ScriptedRing
 
 pytestmark = pytest.mark.simulation

@@ -5,8 +5,8 @@ import pytest
 from heartbeat.config.corosync_conf import parse
 from heartbeat.corosync.events import GroupDelivered, RingChanged
 from heartbeat.corosync.messages import Process, RingId, Silent
-from lab.simulator.clients import MARK
 from lab.simulator.promises.broken import InvariantBroken
+from lab.simulator.scenario import MARK
 from lab.simulator.third_party import ARBITER
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
@@ -114,5 +114,5 @@ def test_only_rings_that_deliver_extend_the_time_in_which_a_dropped_node_must_le
             ring.run(bound_ms // 2)
 
     form_rings(GroupDelivered(Process(1, 1), Silent(())))
-    with pytest.raises(InvariantBroken, match="V6"):
+    with pytest.raises(InvariantBroken, match="bounded-exclusion"):
         form_rings()

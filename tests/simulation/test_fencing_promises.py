@@ -1,4 +1,4 @@
-"""What breaks promise 9, one small history each."""
+"""What breaks invariant single-fencing, one small history each."""
 
 from dataclasses import dataclass, field
 from types import SimpleNamespace
@@ -36,7 +36,6 @@ class Node:
     controller: Controller = field(default_factory=Controller)
     executor: object = field(default_factory=object)
     messaging: object = field(default_factory=object)
-    cluster: object = None
     dc: str = "n1"
 
     def controller_state(self) -> object:
@@ -52,10 +51,8 @@ class Node:
 class History:
     def __init__(self) -> None:
         self.world = World(1)
-        self.watch = FencingWatch(self.world, Scenario(1, NODES, True, ()))
         self.n1, self.n2, self.n3 = nodes = [Node(name) for name in NODES]
-        for node in nodes:
-            node.cluster = SimpleNamespace(machines={each.name: each for each in nodes})
+        self.watch = FencingWatch(self.world, Scenario(1, NODES, True, ()), {each.name: each for each in nodes})
 
     def wait(self, duration_ms: int) -> None:
         self.world.now = Milliseconds(self.world.now + duration_ms)

@@ -36,7 +36,7 @@ def test_a_needless_demotion_is_an_interruption():
     watch = watches().interruption
     watch.protect("cleanup", [("n1", "the promoted pg")], ())
     watch.began("n2", operation("demote", "pg@base-1"))
-    with pytest.raises(InvariantBroken, match="promise 22"):
+    with pytest.raises(InvariantBroken, match="invariant no-needless-interruption"):
         watch.began("n1", operation("demote", "pg@base-0"))
 
 
@@ -45,7 +45,7 @@ def test_a_migrated_guest_is_protected_on_its_target():
     watch.protect("move", [("n1", "vm")], ())
     watch.migrated("vm", "n1", "n2")
     watch.began("n1", operation("stop"))
-    with pytest.raises(InvariantBroken, match="promise 22"):
+    with pytest.raises(InvariantBroken, match="invariant no-needless-interruption"):
         watch.began("n2", operation("stop"))
 
 

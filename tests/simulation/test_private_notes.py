@@ -7,7 +7,6 @@ from crmd.member.private_attributes import PrivateAttributes
 from crmd.messages import CleanupResource
 from lab.simulator.private_notes import private_notes
 from lab.simulator.promises.broken import InvariantBroken
-from lab.simulator.promises.private import PROMISE
 from tests.unit.crmd.stack import three
 
 pytestmark = pytest.mark.simulation
@@ -47,5 +46,5 @@ def test_the_real_cores_keep_it() -> None:
 )
 def test_a_defect_breaks_it(monkeypatch: pytest.MonkeyPatch, part: type, method: str, defect, told: str) -> None:
     monkeypatch.setattr(part, method, defect)
-    with pytest.raises(InvariantBroken, match=rf"promise {PROMISE} .*{told}"):
+    with pytest.raises(InvariantBroken, match=rf"invariant private-attributes .*{told}"):
         lose_a_node_and_a_controller()

@@ -34,7 +34,7 @@ def start(view: int, dc: str, *, round_: int = 1) -> Execute:
 def test_a_start_while_another_node_has_the_resource_breaks_promise_1() -> None:
     resources = watched().resources
     resources.activated("n1", "vip")
-    with pytest.raises(InvariantBroken, match=r"promise 1 .* n1 still has it"):
+    with pytest.raises(InvariantBroken, match=r"invariant single-active .* n1 still has it"):
         resources.activated("n2", "vip")
 
 
@@ -46,7 +46,7 @@ def test_only_an_unfenced_lost_node_in_maintenance_is_exempt_from_promise_1(fenc
     invariants = Invariants(World(1), Scenario(1, NODES, fencing, (), third_party="arbiter"))
     invariants.membership.installed("n2", BOTH)
     invariants.resources.activated(holder, "vip")
-    with nullcontext() if allowed else pytest.raises(InvariantBroken, match="promise 1"):
+    with nullcontext() if allowed else pytest.raises(InvariantBroken, match="invariant single-active"):
         invariants.resources.activated("n2", "vip", lambda _: in_maintenance)
 
 
@@ -60,7 +60,7 @@ def test_a_start_after_a_power_cut_that_nobody_confirmed_breaks_promise_5() -> N
     resources = watched().resources
     resources.activated("n1", "vip")
     resources.gone("n1", "vip")
-    with pytest.raises(InvariantBroken, match="promise 5"):
+    with pytest.raises(InvariantBroken, match="invariant exclusive-claim"):
         resources.activated("n2", "vip")
 
 
@@ -82,7 +82,7 @@ def test_a_node_that_is_known_not_to_have_it_lets_others_start_it(why: str) -> N
 def test_an_order_of_an_earlier_view_breaks_promise_2() -> None:
     invariants = watched()
     invariants.membership.installed("n1", BOTH)
-    with pytest.raises(InvariantBroken, match=r"promise 2 .* view 4 in view 5"):
+    with pytest.raises(InvariantBroken, match=r"invariant single-dc .* view 4 in view 5"):
         invariants.orders.taken("n1", start(4, "n2"), told_view=5)
 
 
@@ -101,7 +101,7 @@ def after_an_order_of_n1(*restarted: str, dead: str = "") -> Invariants:
 @pytest.mark.parametrize("restarted", [(), ("n1",), ("n2",)])
 def test_two_dcs_of_one_round_break_promise_2(restarted) -> None:
     invariants = after_an_order_of_n1(*restarted)
-    with pytest.raises(InvariantBroken, match=r"promise 2 .* both DC"):
+    with pytest.raises(InvariantBroken, match=r"invariant single-dc .* both DC"):
         invariants.orders.taken("n2", start(4, "n2"), told_view=4)
 
 
@@ -109,7 +109,7 @@ def test_two_dcs_of_one_round_break_promise_2(restarted) -> None:
 def test_a_round_that_no_controller_remembers_has_one_dc_anew(restarted) -> None:
     invariants = after_an_order_of_n1(*restarted, dead="n1")
     invariants.orders.taken("n2", start(4, "n2"), told_view=4)
-    with pytest.raises(InvariantBroken, match=r"promise 2 .* both DC"):
+    with pytest.raises(InvariantBroken, match=r"invariant single-dc .* both DC"):
         invariants.orders.taken("n1", start(4, "n1"), told_view=4)
 
 
@@ -124,17 +124,17 @@ def test_a_second_vote_for_a_number_breaks_promise_3() -> None:
     membership = watched().membership
     disk = DurableState(generation=1, voted=16)
     membership.sent("n1", 7, Accept(Member("n1", 1), ViewId(9, "n2")), disk)
-    with pytest.raises(InvariantBroken, match=r"promise 3 .* votes twice"):
+    with pytest.raises(InvariantBroken, match=r"invariant replica-agreement .* votes twice"):
         membership.sent("n1", 7, Accept(Member("n1", 1), ViewId(9, "n3")), disk)
 
 
 def test_a_life_that_is_not_on_disk_breaks_promise_3() -> None:
-    with pytest.raises(InvariantBroken, match=r"promise 3 .* disk"):
+    with pytest.raises(InvariantBroken, match=r"invariant replica-agreement .* disk"):
         watched().membership.sent("n1", 7, Accept(Member("n1", 2), ViewId(9, "n2")), DurableState(1, 16))
 
 
 def test_an_acknowledgement_of_more_disks_than_have_it_breaks_promise_4() -> None:
-    with pytest.raises(InvariantBroken, match="promise 4"):
+    with pytest.raises(InvariantBroken, match="invariant durability"):
         watched().cib.acknowledged("mark-1", kept_on=2, disks=1, all_served=False)
 
 
@@ -145,21 +145,21 @@ def test_what_a_majority_acknowledged_has_to_be_there_and_what_less_did_may_be_k
     cib.agreed("n1", set(), BOTH.names)
     cib.acknowledged("mark-2", kept_on=2, disks=2, all_served=True)
     cib.kept_aside(b'<nvpair id="mark-2"/>')
-    with pytest.raises(InvariantBroken, match=r"promise 4 .* mark-2"):
+    with pytest.raises(InvariantBroken, match=r"invariant durability .* mark-2"):
         cib.agreed("n1", {"mark-1"}, BOTH.names)
 
 
 def test_a_view_for_which_a_member_did_not_vote_breaks_promise_3() -> None:
-    with pytest.raises(InvariantBroken, match=r"promise 3 .* n1, n2 did not vote"):
+    with pytest.raises(InvariantBroken, match=r"invariant replica-agreement .* n1, n2 did not vote"):
         watched().membership.agreed("n1", BOTH)
 
 
 def test_one_of_three_is_no_majority_and_changes_nothing() -> None:
     membership = watched().membership
     membership.installed("n3", ALONE)
-    with pytest.raises(InvariantBroken, match="promise 2"):
+    with pytest.raises(InvariantBroken, match="invariant single-dc"):
         membership.judged(Member("n3", 1), Quorum(True, "majority", 1, 3, config_writes=False))
-    with pytest.raises(InvariantBroken, match="promise 4"):
+    with pytest.raises(InvariantBroken, match="invariant durability"):
         membership.judged(Member("n3", 1), Quorum(False, "none", 1, 3, config_writes=True))
 
 
@@ -169,5 +169,5 @@ def test_a_monitor_after_a_stop_breaks_promise_13() -> None:
     executor.taken("n1", monitor)
     executor.began("n1", monitor)
     executor.taken("n1", replace(operation, action="stop"))
-    with pytest.raises(InvariantBroken, match="promise 13"):
+    with pytest.raises(InvariantBroken, match="invariant executor-results"):
         executor.began("n1", monitor)

@@ -1,4 +1,4 @@
-"""What breaks promise 14, one small history each."""
+"""What breaks invariant current-view, one small history each."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""No two modules need each other, but for types."""
+"""Modules have no circular imports. In the lab, this includes imports that only the type checker follows."""
 
 import ast
 from graphlib import TopologicalSorter
@@ -6,9 +6,9 @@ from graphlib import TopologicalSorter
 from tests.run import CODE, ROOT
 
 
-def imports_of(node):
+def imports_of(node, with_types):
     for child in ast.iter_child_nodes(node):
-        if isinstance(child, ast.If) and ast.unparse(child.test) == "TYPE_CHECKING":
+        if not with_types and isinstance(child, ast.If) and ast.unparse(child.test) == "TYPE_CHECKING":
             continue
         if isinstance(child, ast.Import):
             yield from (alias.name for alias in child.names)
@@ -16,12 +16,22 @@ def imports_of(node):
             yield child.module
             yield from (f"{child.module}.{alias.name}" for alias in child.names)
         elif isinstance(child, ast.stmt):
-            yield from imports_of(child)
+            yield from imports_of(child, with_types)
 
 
-def test_no_two_modules_need_each_other():
-    paths = [path for name in (*CODE, "bench") if name != "tests" for path in (ROOT / name).rglob("*.py")]
+def import_graph(packages, with_types=False):
+    paths = [path for name in packages for path in (ROOT / name).rglob("*.py")]
     names = {path: ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__") for path in paths}
-    needs = {name: set(imports_of(ast.parse(path.read_bytes()))) - {name} for path, name in names.items()}
-    assert "crmd.local_member" in needs["crmd.controller"]
-    TopologicalSorter(needs).prepare()  # names the circle
+    return {name: set(imports_of(ast.parse(path.read_bytes()), with_types)) - {name} for path, name in names.items()}
+
+
+def test_no_import_cycle_exists_at_run_time():
+    graph = import_graph({*CODE, "bench"} - {"tests"})
+    assert "crmd.local_member" in graph["crmd.controller"]
+    TopologicalSorter(graph).prepare()  # raises CycleError with the modules in the cycle
+
+
+def test_the_lab_has_no_import_cycle_even_for_types():
+    graph = import_graph(["lab"], with_types=True)
+    assert "lab.simulator.infrastructure" in graph["lab.simulator.cluster"]
+    TopologicalSorter(graph).prepare()

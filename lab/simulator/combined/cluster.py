@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import random
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 import msgspec
 
+from cib.document import Document
 from cib.typed.empty_cib import empty_document
 from cib.values.attribute_names import base_name
 from crmd.messages import ClientReply, Failed
@@ -17,25 +19,17 @@ from lab.simulator.combined import layout
 from lab.simulator.combined.fault_kinds import sequence_kinds
 from lab.simulator.combined.features import DENSE
 from lab.simulator.combined.instance_faults import InstanceFaults
-from lab.simulator.combined.requests import SPARES_REMOTE_NODES, Procedure, Requests
+from lab.simulator.combined.requests import Procedure, Requests
 from lab.simulator.combined.sequences import Sequences
+from lab.simulator.controller import ControllerProcess
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync.messaging import GroupProcess
-from lab.simulator.promises.resources import promotion_of
-from lab.simulator.scenario import FAULTS_BEGIN_MS, REMOTES, SETTLE_MS
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.promises.broken import Invariant
+from lab.simulator.scenario import FAULTS_BEGIN_MS, REMOTES, SETTLE_MS, Scenario
 from lab.simulator.storm import StormCluster
+from lab.simulator.world import World
 from lrmd.messages import inner_name
-
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable
-
-    from cib.document import Document
-    from lab.simulator.controller import ControllerProcess
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.promises.interruption import Instance
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
 
 POLL_MS = 250
 QUIET_MS = 1_500
@@ -50,10 +44,9 @@ class CombinedCluster(StormCluster):
         super().__init__(world, scenario, content or layout.configuration(scenario))
         assert scenario.features is not None
         self.features = scenario.features
-        self.busy_until = 0
-        """The end of the fault sequence in progress."""
+        self._sequences = Sequences(self)
         self.tempo.agents |= {"promote": (20, 800), "demote": (20, 800)}
-        self.injector.providers += (self, InstanceFaults(self), Sequences(self))
+        self.injector.providers += (self, InstanceFaults(self), self._sequences)
         self._boot_speedup = 1
         self._refusals: list[str] = []
         self._newcomer = self.machines[scenario.nodes[-1]]
@@ -80,7 +73,7 @@ class CombinedCluster(StormCluster):
         kinds = sequence_kinds(scenario)
         for kind in rng.sample(kinds, min(len(kinds), 2)):
             self.inflict(kind)
-            self.world.run(max(self.busy_until, self.world.now + 4_000))
+            self.world.run(max(self._sequences.busy_until, self.world.now + 4_000))
             self._wait_for(lambda: not self.unsettled(), RECOVERY_MS)
         self.scenario = replace(scenario, faults_end_ms=self.world.now + scenario.faults_end_ms)
         self._boot_speedup = 4 if self._storm.burst == DENSE.burst else 1
@@ -97,14 +90,14 @@ class CombinedCluster(StormCluster):
         """Carry out one request in a healthy cluster, and check that it interrupts only what it must."""
         cib = self._cib()
         assert cib is not None
-        requests = Requests(self, cib, self._rng)
+        requests = Requests(self, self, cib, self._rng)
         kind = kind or self._rng.choice(requests.kinds())
         procedure: Procedure = getattr(requests, kind)()
         instances, nodes = requests.protected(procedure)
-        is_fault = procedure.promise == SPARES_REMOTE_NODES
+        is_fault = procedure.invariant is Invariant.CONNECTION_FAILOVER
         self.world.trace("request", procedure.text)
         self.invariants.interruption.protect(
-            procedure.text, instances, nodes - set(self.machines) if is_fault else nodes, procedure.promise
+            procedure.text, instances, nodes - set(self.machines) if is_fault else nodes, procedure.invariant
         )
         self._refusals.clear()
         boots = {name: machine.boots for name, machine in self.all_machines.items()}
@@ -115,10 +108,12 @@ class CombinedCluster(StormCluster):
             if self._wait_for(self._is_idle, RECOVERY_MS) and not is_fault and kind != "restart_in_maintenance":
                 self._check_monitors(procedure.text)
         if self._refusals and not procedure.loses:  # a fencing is judged by its effect: it may end the DC that replies
-            self.invariants.rest.fail(7, f"a healthy cluster refused '{procedure.text}': {self._refusals[0]}")
+            self.invariants.fail(
+                Invariant.CONVERGENCE, f"a healthy cluster refused '{procedure.text}': {self._refusals[0]}"
+            )
         self._settle(procedure.text)
         if procedure.loses and self.all_machines[procedure.loses].boots == boots[procedure.loses]:
-            self.invariants.rest.fail(7, f"'{procedure.text}' did not reset the node: {self._refusals}")
+            self.invariants.fail(Invariant.CONVERGENCE, f"'{procedure.text}' did not reset the node: {self._refusals}")
         self.invariants.interruption.release()
         self.world.reached[f"request {kind}"] += 1
 
@@ -127,19 +122,18 @@ class CombinedCluster(StormCluster):
         for node, name in self.instances():
             record = self.all_machines[node].disk.run.resources.get(name)
             if name in self.scenario.services and not (record and record.recurring):
-                self.invariants.rest.fail(6, f"{name} on {node} is not monitored after: {after}")
+                self.invariants.fail(Invariant.EXACTLY_ONCE, f"{name} on {node} is not monitored after: {after}")
 
-    def answered(self, _node: str, _client: int, reply: ClientReply) -> None:
+    def on_reply(self, node: str, client: int, reply: ClientReply) -> None:
         """Record rejected requests, because a rejected request tests nothing."""
         if isinstance(reply, Failed):
             self._refusals.append(reply.text)
-        super().answered(_node, _client, reply)
 
     def request(self, rng: random.Random) -> str:
         """Carry out one request during the storm, without waiting for the cluster between its steps."""
         if (cib := self._cib()) is None:
             return "(no DC)"
-        requests, delay_ms = Requests(self, cib, rng), 0
+        requests, delay_ms = Requests(self, self, cib, rng), 0
         procedure: Procedure = getattr(requests, rng.choice(requests.kinds()))()
         for step in procedure.steps:
             self.world.after(delay_ms, step)
@@ -182,7 +176,7 @@ class CombinedCluster(StormCluster):
 
     def _settle(self, after: str) -> None:
         if not self._wait_for(lambda: not self.unsettled(), SETTLE_MS):
-            self.invariants.rest.fail(7, f"{SETTLE_MS // 1000} s after {after}: {self.unsettled()}")
+            self.invariants.fail(Invariant.CONVERGENCE, f"{SETTLE_MS // 1000} s after {after}: {self.unsettled()}")
 
     def _wait_for(self, condition: Callable[[], bool], limit_ms: int) -> bool:
         held_ms, quiet_ms = 0, QUIET_MS + self.scenario.large * 4 * self.tempo.apart[1]
@@ -195,14 +189,6 @@ class CombinedCluster(StormCluster):
 
     # Actual and expected instances
 
-    def instances(self) -> list[Instance]:
-        """Return every active resource and promoted role, with its machine."""
-        return [
-            (node, name)
-            for node, machine in self.all_machines.items()
-            for name in (*machine.resources.active, *map(promotion_of, machine.resources.promoted))
-        ]
-
     def check_recorded(self, controller: ControllerProcess) -> None:
         """Check that a replica of the CIB has every resource active exactly where it is."""
         connections = (*self.remotes, *(inner_name(name)[1] for _, name in self.instances()))
@@ -213,7 +199,9 @@ class CombinedCluster(StormCluster):
         )
         true = {(name, inside or node) for (name, inside), node in active}
         if wrong := {each for each in said - true if not controller.unsure(*each)} | (true - said):
-            self.invariants.rest.fail(6, f"the CIB of {controller.machine.name} is wrong about {sorted(wrong)}")
+            self.invariants.fail(
+                Invariant.EXACTLY_ONCE, f"the CIB of {controller.machine.name} is wrong about {sorted(wrong)}"
+            )
 
     def _cib(self) -> Document | None:
         dc = self.dc()

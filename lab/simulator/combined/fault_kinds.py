@@ -2,14 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
-from lab.simulator.scenario import BETWEEN_TWO, GUEST, HARMLESS, KINDS, OF_COROSYNC, REMOTES
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from lab.simulator.scenario import Scenario
+from lab.simulator.scenario import BETWEEN_TWO, GUEST, HARMLESS, KINDS, OF_COROSYNC, REMOTES, Scenario
 
 _OF_OWNERS = ("owner_dies", "dc_dies", "owners_controller_dies", "owner_stops", "owner_split_off")
 _OF_LINKS = ("cut_from_owner", "cut_from_some", "cut_from_all", "split_off_with_owner")

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import random
 
 from lab.simulator.agents import AgentFault
 from lab.simulator.bundles import CLONED
+from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.combined.fault_kinds import may_stall_members
 from lab.simulator.combined.layout import BUNDLE
-
-if TYPE_CHECKING:
-    import random
-
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
+from lab.simulator.machine import SimulatedMachine
 
 
 class InstanceFaults:

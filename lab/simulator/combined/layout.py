@@ -6,19 +6,14 @@ Each feature adds as few resources as possible, because the cost of a fault grow
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
+from cib.document import Document
 from lab.simulator import bundles
 from lab.simulator.bundles import BUNDLED, CLONED
 from lab.simulator.promises.resources import promotion_of
-from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, connection, document, movable, primitive
+from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, Scenario, connection, document, movable, primitive
 from lrmd.messages import outer_name
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from cib.document import Document
-    from lab.simulator.scenario import Scenario
 
 GROUP, MIGRANT = "service", "guest"
 CLONE, BUNDLE = "stores", "base"

@@ -5,10 +5,13 @@ The permitted interruptions are derived from the request and the real resource s
 
 from __future__ import annotations
 
+import random
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import Protocol
 
+from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import serialise
 from cib.values.attribute_names import promotion_score_name
@@ -17,22 +20,15 @@ from lab.simulator import bundles
 from lab.simulator.bundles import BUNDLED, CLONED
 from lab.simulator.combined import layout
 from lab.simulator.combined.layout import BUNDLE, CLONE, GROUP, MIGRANT, RENAMED
-from lab.simulator.promises.interruption import PROMISE, Instance
+from lab.simulator.promises.broken import Invariant
+from lab.simulator.promises.interruption import Instance
 from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, movable
+from lab.simulator.storm import StormCluster
 from lab.simulator.tempo import Tempo
 from lrmd.messages import inner_name
 
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable, Collection, Sequence
-
-    from cib.document import Document
-    from lab.simulator.combined.cluster import CombinedCluster
-
-    Step = Callable[[], object]
-
-SPARES_REMOTE_NODES = 18
+Step = Callable[[], object]
 
 
 @dataclass(frozen=True)
@@ -45,15 +41,24 @@ class Procedure:
     """The instances that must stop. Their dependents may stop as well."""
     loses: str = ""
     """The node that goes down."""
-    promise: int = PROMISE
+    invariant: Invariant = Invariant.NO_NEEDLESS_INTERRUPTION
+
+
+class NodeListChanges(Protocol):
+    """The requests that change or reload the cluster stack's node list."""
+
+    def join(self) -> None: ...
+    def reload(self) -> None: ...
 
 
 class Requests:
     """Draws one procedure for the cluster's present state. Each kind is a method."""
 
-    def __init__(self, cluster: CombinedCluster, cib: Document, rng: random.Random) -> None:
+    def __init__(self, cluster: StormCluster, node_list: NodeListChanges, cib: Document, rng: random.Random) -> None:
+        assert cluster.scenario.features is not None
+        self._node_list = node_list
         self._cluster, self._cib, self._rng = cluster, cib, rng
-        self._clients, self._scenario, self._features = cluster.clients, cluster.scenario, cluster.features
+        self._clients, self._scenario, self._features = cluster.clients, cluster.scenario, cluster.scenario.features
         self._instances = cluster.instances()
         self._promotable = [CLONED] * self._features.promotable + [BUNDLED] * self._features.bundle
         self._live = (MIGRANT, LAUNCHER) if self._features.migration else ()
@@ -90,14 +95,14 @@ class Requests:
 
     def reload(self) -> Procedure:
         """`heartbeat reload` on every member."""
-        return Procedure("reload", [self._cluster.reload])
+        return Procedure("reload", [self._node_list.reload])
 
     def join(self) -> Procedure:
         """`crm cluster join` of the last member."""
         node = self._scenario.nodes[-1]
         xml = f'<node id="{node}" uname="{node}">{bundles.scores(node)}</node>'
         give_vote = self._apply(Request("modify", "nodes", xml=xml.encode(), allow_create=True))
-        return Procedure(f"join {node}", [self._cluster.join, give_vote])
+        return Procedure(f"join {node}", [self._node_list.join, give_vote])
 
     def restart_in_maintenance(self) -> Procedure:
         """Restart the cluster software of one node under its running services."""
@@ -216,7 +221,7 @@ class Requests:
         kind = self._rng.choice((*kinds, "owner_split_off", "cut_from_owner", "cut_from_some"))
         on_members = [each for each in self._instances if each[0] in self._scenario.nodes]
         step = partial(self._cluster.inflict, kind)
-        return Procedure(kind, [step], on_members, promise=SPARES_REMOTE_NODES)
+        return Procedure(kind, [step], on_members, invariant=Invariant.CONNECTION_FAILOVER)
 
     # ----------------------------------------------------------------------------------------------------------------
 

@@ -2,26 +2,22 @@
 
 from __future__ import annotations
 
+import random
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from lab.simulator.agents import AgentFault
 from lab.simulator.combined import layout
 from lab.simulator.combined.fault_kinds import may_cut_links
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lab.simulator.journeys import BEGINS_WITHIN_MS, Journey
+from lab.simulator.process import SimulatedProcess
 from lab.simulator.remote_faults import kill_both
+from lab.simulator.remote_machine import SimulatedRemote
 from lab.simulator.scenario import GUEST, LAUNCHER, REMOTES
+from lab.simulator.storm import StormCluster
 
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable
-
-    from lab.simulator.combined.cluster import CombinedCluster
-    from lab.simulator.process import SimulatedProcess
-    from lab.simulator.remote_machine import SimulatedRemote
-
-    Mishap = tuple[str, Callable[[], None]]
+Mishap = tuple[str, Callable[[], None]]
 
 ISOLATION_MS = 55_000
 """Longer than a lease and the time that the cluster adds to it."""
@@ -30,8 +26,10 @@ ISOLATION_MS = 55_000
 class Sequences:
     """Injects multi-step fault sequences. Each public method is one kind of sequence."""
 
-    def __init__(self, cluster: CombinedCluster) -> None:
+    def __init__(self, cluster: StormCluster) -> None:
         self._cluster, self._world, self._scenario = cluster, cluster.world, cluster.scenario
+        self.busy_until = 0
+        """The end of the fault sequence in progress."""
 
     def disturbed_migration(self, rng: random.Random) -> str:
         """Migrate a virtual machine or a guest node while injecting several faults."""
@@ -76,7 +74,7 @@ class Sequences:
             cluster.network.cut(*way)
         duration = 8_000 if self._scenario.fencing else ISOLATION_MS
         self._world.after(duration, partial(cluster.network.mend, ways))
-        cluster.busy_until = self._world.now + duration
+        self.busy_until = self._world.now + duration
         kinds = ("kill_both_remote_processes", "kill_both_remote_processes", "kill_remoted", "kill_remote_lrmd")
         for kind in rng.sample((*kinds, "remoted_stalls", "kill_crmd", "dc_dies"), 2):
             self._world.after(rng.randint(0, duration // 3), partial(cluster.inflict, kind))

@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
+import random
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from heartbeat.corosync.events import CorosyncPaused
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.messaging import CorosyncProcess, GroupProcess
 from lab.simulator.corosync.totem import Totem
 from lab.simulator.faults import Injector
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.promises.group import GroupWatch
+from lab.simulator.scenario import Scenario
 from lab.simulator.third_party import ARBITER
-
-if TYPE_CHECKING:
-    import random
-
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
+from lab.simulator.world import World
 
 
 class CorosyncCluster(SimulatedCluster):

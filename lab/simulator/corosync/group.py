@@ -7,15 +7,12 @@ instance removes the processes of departed nodes and adds the processes that eac
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from collections.abc import Callable
+from typing import Literal, NamedTuple
 
 from heartbeat.corosync.events import Departure, GroupChanged, GroupDelivered, RingChanged
 from heartbeat.corosync.messages import GroupMessage, Process, RingId
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from lab.simulator.world import World
+from lab.simulator.world import World
 
 GroupEvent = GroupChanged | RingChanged | GroupDelivered
 LAG_MS = (0, 30)

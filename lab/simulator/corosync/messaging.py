@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from heartbeat.corosync.events import (
     CorosyncEnded,
@@ -19,25 +19,34 @@ from heartbeat.corosync.messages import Goodbye, Standing
 from heartbeat.corosync.node import CorosyncNode
 from heartbeat.events import Paused
 from heartbeat.messages import ClusterSettings
+from heartbeat.packets import LastWord
 from ipc.time_units import Milliseconds
-from lab.simulator.corosync.totem import SAME_PID
+from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.corosync.group import GroupEvent, Handle
+from lab.simulator.corosync.totem import SAME_PID, Totem
 from lab.simulator.last_words import LastWords
 from lab.simulator.layer import LayerProcess
+from lab.simulator.machine import MachineCluster, SimulatedMachine
 from lab.simulator.process import SimulatedProcess
+from lab.simulator.promises.broken import Invariant
+from lab.simulator.promises.group import GroupWatch
 
-if TYPE_CHECKING:
-    from heartbeat.packets import LastWord
-    from lab.simulator.corosync.cluster import CorosyncCluster
-    from lab.simulator.corosync.group import GroupEvent, Handle
-    from lab.simulator.machine import SimulatedMachine
+
+class RingCluster(MachineCluster, Protocol):
+    """A cluster whose machines share a simulated Corosync ring protocol."""
+
+    conf: CorosyncConf
+    totem: Totem
+    group_watch: GroupWatch
 
 
 class CorosyncProcess(SimulatedProcess):
     """A simulated corosync process."""
 
+    machine: SimulatedMachine
     name = "corosync"
 
-    def __init__(self, machine: SimulatedMachine, cluster: CorosyncCluster) -> None:
+    def __init__(self, machine: SimulatedMachine, cluster: RingCluster) -> None:
         super().__init__(machine)
         self.played = cluster.totem.start(machine.name, self)
 
@@ -51,7 +60,7 @@ class CorosyncProcess(SimulatedProcess):
 class GroupProcess(LayerProcess[CorosyncNode]):
     """A simulated heartbeat process that is configured with `engine corosync`."""
 
-    def __init__(self, machine: SimulatedMachine, cluster: CorosyncCluster, corosync: CorosyncProcess) -> None:
+    def __init__(self, machine: SimulatedMachine, cluster: RingCluster, corosync: CorosyncProcess) -> None:
         scenario, conf, ids = cluster.scenario, cluster.conf, cluster.totem.ids
         nodes = tuple(RingNode(node, name) for name, node in ids.items())
         arbitrates = conf.device_votes > 0 and conf.device_arbitrates
@@ -127,7 +136,8 @@ class GroupProcess(LayerProcess[CorosyncNode]):
         assert self.core.me is not None
         if self.machine.executor is not None:
             self._cluster.group_watch.fail(
-                19, f"V5: {self.machine.name} announces its leave while its executor is running"
+                Invariant.COROSYNC_CONTRACT,
+                f"clean-leave: {self.machine.name} announces its leave while its executor is running",
             )
         self._cluster.invariants.resources.left(self.core.me, self.machine.resources.active)
 

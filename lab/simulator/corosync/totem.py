@@ -8,18 +8,12 @@ may have delivered more or fewer.
 
 from __future__ import annotations
 
-from collections import deque
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol
-
 from heartbeat.corosync.messages import Process, RingId
-from lab.simulator.corosync.group import Group, Sent
-from lab.simulator.corosync.votequorum import QuorumDevice, Votequorum, count
-
-if TYPE_CHECKING:
-    from lab.simulator.corosync.conf import CorosyncConf
-    from lab.simulator.network import Network
-    from lab.simulator.world import World
+from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.corosync.ring import Corosync, CorosyncHost, Ring
+from lab.simulator.corosync.ring_quorum import QuorumDevice, count
+from lab.simulator.network import Network
+from lab.simulator.world import World
 
 LOOK_MS = 50
 SAME_PID = 1000
@@ -27,76 +21,6 @@ SEQUENCE_STEP = 4
 RESENDS_IN_TOKEN = 4
 MERGE_CHANCE = 0.3
 """The probability per poll that two connected rings discover each other."""
-
-
-class Host(Protocol):
-    """The simulated process in which a Corosync instance runs."""
-
-    alive: bool
-
-    @property
-    def stalled(self) -> bool:
-        """Whether the process is paused."""
-
-
-@dataclass(eq=False)
-class Ring:
-    """One Corosync membership and its totally ordered messages."""
-
-    id: RingId
-    members: list[Corosync]
-    order: list[tuple[Corosync, Sent]] = field(default_factory=list)
-    troubled_at: int | None = None
-    """The time since which a member has been stalled or unreachable."""
-    is_stuck: bool = False
-    """Whether the token has reached a member that cannot pass it on."""
-    is_lost: bool = False
-    """Whether the ring has been abandoned."""
-    waits: bool = True
-    """Whether the next ring waits for the consensus timeout. It does not after a clean leave."""
-    asked_at: int | None = None
-    """The time since which the ring has been blocked waiting for the quorum device."""
-
-
-class Corosync:
-    """One running Corosync instance."""
-
-    def __init__(self, totem: Totem, name: str, host: Host) -> None:
-        self.name = name
-        self.node = totem.ids[name]
-        self.host = host
-        self.ring = Ring(RingId(0, self.node), [self])
-        self.delivered = 0
-        """The number of the ring's messages that this instance has delivered."""
-        self.outbox: deque[Sent] = deque()
-        """Messages that were accepted from the client but not yet ordered. They may be sent in a later ring."""
-        self.has_turn = False
-        self.seeks_since: int | None = None
-        self.refuses_until = 0
-        """The time until which sending fails with "try again", as if the queues were full."""
-        self.group = Group(totem.world, self.node, self._send)
-        self.votequorum = Votequorum(totem.world, len(totem.ids))
-        self._totem = totem
-
-    @property
-    def runs(self) -> bool:
-        """Whether the instance is alive and not paused."""
-        return self.host.alive and not self.host.stalled
-
-    def _send(self, sent: Sent) -> bool:
-        ring = self.ring
-        if not self.runs or ring.is_lost or ring.asked_at is not None or self._totem.world.now < self.refuses_until:
-            return False
-        self.outbox.append(sent)
-        self._totem.await_token(self)
-        return True
-
-    def deliver(self, upto: int) -> None:
-        """Deliver the ring's messages up to the index `upto`."""
-        while self.delivered < upto:
-            sender, sent = self.ring.order[self.delivered]
-            self.delivered += 1
-            self.group.deliver(sender.node, sent)
 
 
 class Totem:
@@ -117,7 +41,7 @@ class Totem:
         """The ring sequence number that each node stores on disk."""
         world.after(LOOK_MS, self._look)
 
-    def start(self, name: str, host: Host) -> Corosync:
+    def start(self, name: str, host: CorosyncHost) -> Corosync:
         """Start a Corosync instance in a single-node ring."""
         corosync = self.running[name] = Corosync(self, name, host)
         self._form([corosync], may_fail=False)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import random
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
 from cib.requests import Request
 from cib.settings import set_property
@@ -14,16 +15,11 @@ from crmd.messages import ApplyCib, CleanupResource, ClientRequest, Fence, Updat
 from lab.simulator.agents import AgentFault
 from lab.simulator.bundles import BUNDLED, PROMOTABLE
 from lab.simulator.combined import layout
+from lab.simulator.combined.cluster import CombinedCluster
 from lab.simulator.incidents.services import CHECK, CHECKED, service_of
 from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE
 from lrmd.messages import inner_name
-
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable, Sequence
-
-    from lab.simulator.combined.cluster import CombinedCluster
 
 OF_NODES = ("power_loss", "dc_loss", "partition", "fence", "failed_stop", "standby", "shutdown")
 OF_SERVICES = ("crash", "crash", "crash", "failed_check", "move", "parameter", "switchover")

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import random
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from lab.simulator.combined import features, layout
 from lab.simulator.combined.cluster import CombinedCluster, CombinedOnCorosync
@@ -12,13 +12,9 @@ from lab.simulator.incidents.actions import OF_NODES, OF_SERVICES, Action, Actio
 from lab.simulator.incidents.observer import IncidentLog
 from lab.simulator.incidents.oracle import Episode, Tally
 from lab.simulator.incidents.services import CHECKED, RULE, service_of
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.scenario import Features, Scenario
 from lab.simulator.world import BOOT_OFFSET_MS, World
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from lab.simulator.machine import SimulatedMachine
 
 SPREAD_MS = 1_500
 """The actions of an episode begin within this time."""

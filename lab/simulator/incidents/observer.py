@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 import msgspec
 
@@ -12,25 +12,32 @@ from crmd.incidents.outage_detection import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
 from crmd.incidents.records import Incident, merged
 from crmd.incidents.storage import NodeIncidents
+from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.controller import ControllerProcess
+from lab.simulator.observer import Observer
 from lab.simulator.world import BOOT_OFFSET_MS
 from pengine import wire
 from pengine.worker import Worker
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.controller import ControllerProcess
-
-
-class IncidentLog:
+class IncidentLog(Observer):
     """The incident files of all members. Create it before the cluster's machines boot."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._world = cluster.world
         self.ended: dict[str, list[Incident]] = defaultdict(list)
         self.unfinished: dict[str, tuple[bytes, int]] = {}
-        cluster.observers.append(lambda process: _Observer(process, self).saw)
+        self._machines = cluster.machines
+        self._recorders: dict[str, _NodeRecorder] = {}
+        cluster.observers.append(self)
+
+    def on_controller_start(self, node: str) -> None:
+        controller = self._machines[node].controller
+        assert controller is not None
+        self._recorders[node] = _NodeRecorder(controller, self)
+
+    def on_controller_event(self, node: str, event: Event, effects: Sequence[Effect]) -> None:
+        self._recorders[node].record(event, effects)
 
     def incidents(self) -> list[Incident]:
         """Return the incidents as `crm history incidents` lists them."""
@@ -41,7 +48,7 @@ class IncidentLog:
         return merged(read.incidents, BOOT_OFFSET_MS + self._world.now)
 
 
-class _Observer:
+class _NodeRecorder:
     def __init__(self, process: ControllerProcess, log: IncidentLog) -> None:
         self._process, self._log, self._node = process, log, process.machine.name
         self._recorder = IncidentRecorder(self._node, process.machine.cluster.scenario.deadtime_ms)
@@ -55,7 +62,7 @@ class _Observer:
     def _wall_ms(self) -> int:
         return BOOT_OFFSET_MS + self._process.world.now + self._process.machine.clock_error_ms
 
-    def saw(self, event: Event, effects: Sequence[Effect]) -> None:
+    def record(self, event: Event, effects: Sequence[Effect]) -> None:
         process = self._process
         is_due = self._recorder.observe(event, effects, process.core.document, self._wall_ms, process.world.now)
         if is_due and not self._is_due:

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
+from crmd.incidents.records import Incident
+from lab.simulator.incidents.actions import Action
 from lab.simulator.incidents.services import is_needed, service_of, with_dependents
 from lab.simulator.scenario import GUEST, LAUNCHER
 from manage.history.incidents import describe_incident
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from crmd.incidents.records import Incident
-    from lab.simulator.incidents.actions import Action
 
 UNKNOWN_MAX = 0.05
 ERRORS = ("false cause", "false outage", "missed outage", "split incident")

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
 from lab.simulator.bundles import BUNDLED, CLONED
 from lab.simulator.combined.layout import BUNDLE, CLONE, GROUP
 from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import LAUNCHER, MOVABLE
 from lrmd.messages import inner_name
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 CHECKED, CHECK = "proxy", "check"
 """A service that must not run where this node attribute is 0."""

@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
 from cib.document import Document
 from crmd.recorded.graph_actions import TransitionKey
-from lab.simulator.promises.broken import Watch
+from lab.simulator.promises.broken import Invariant, Watch
 from lab.simulator.promises.resources import is_ordered
-from lrmd.messages import inner_name
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
+from lrmd.messages import Operation, inner_name
 from pengine.incremental.resource_components import Components
 from pengine.unpack import unpack
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
-    from lrmd.messages import Operation
 
 
 class BesideWatch(Watch):
@@ -53,7 +48,7 @@ class BesideWatch(Watch):
                 continue
             if self._knew(operation, where) and _decision(other) != _decision(operation):
                 self.fail(
-                    10,
+                    Invariant.TRANSITION_ISOLATION,
                     f"{operation.action} of {operation.resource} ({operation.transition_key}) begins on {node} while "
                     f"{other.action} of {other.resource} ({other.transition_key}) is in flight on {where}",
                 )

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from heartbeat.packets import ViewId, view_id
-from lab.simulator.promises.broken import Watch
-
-if TYPE_CHECKING:
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.promises.membership import MembershipWatch
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
+from lab.simulator.inspection import MachineView
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.promises.membership import MembershipWatch
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
 
 Version = tuple[int, int, int]
 
@@ -53,13 +51,15 @@ class CibWatch(Watch):
         digests[node] = digest
         for other, known in digests.items():
             if known != digest:
-                self.fail(3, f"version {version} in {view} differs between {other} and {node}")
+                self.fail(
+                    Invariant.REPLICA_AGREEMENT, f"version {version} in {view} differs between {other} and {node}"
+                )
 
     def version(self, node: str, version: Version, *, replaced: bool) -> None:
         """Check that a replica's version decreases only when a join replaces its CIB."""
         before = self._versions.get(node)
         if before is not None and version < before and not replaced:
-            self.fail(3, f"{node}: version {version} after {before} without a replacement")
+            self.fail(Invariant.REPLICA_AGREEMENT, f"{node}: version {version} after {before} without a replacement")
         self._versions[node] = version
 
     def forget(self, node: str) -> None:
@@ -80,19 +80,24 @@ class CibWatch(Watch):
         nodes = len(self.scenario.nodes)
         is_half = 2 * kept_on == nodes and (nodes == 2 or self.scenario.corosync is not None) and not all_served
         if 2 * kept_on <= nodes and not is_half:
-            self.fail(4, f"{mark} was acknowledged with copies on only {kept_on} of {nodes} nodes")
+            self.fail(Invariant.DURABILITY, f"{mark} was acknowledged with copies on only {kept_on} of {nodes} nodes")
         if disks < kept_on or not kept_on:
-            self.fail(4, f"{mark} was acknowledged with copies on {kept_on} nodes, but is on {disks} disks")
+            self.fail(
+                Invariant.DURABILITY, f"{mark} was acknowledged with copies on {kept_on} nodes, but is on {disks} disks"
+            )
         self._acknowledged[mark] = Acknowledged(self.world.now, kept_on)
         self.world.reached["acknowledged changes"] += 1
 
     def forced(self, name: str, lacking: list[str]) -> None:
         """Check that a change forced in a minority reached all its members' disks, so that `lacking` is empty."""
         if lacking:
-            self.fail(4, f"{name} is acknowledged in a minority, but is not on the disk of {', '.join(lacking)}")
+            self.fail(
+                Invariant.DURABILITY,
+                f"{name} is acknowledged in a minority, but is not on the disk of {', '.join(lacking)}",
+            )
         self.world.reached["forced changes"] += 1
 
-    def check_disk(self, machine: SimulatedMachine) -> None:
+    def check_disk(self, machine: MachineView) -> None:
         """Check that a controller keeps trying to store its configuration, even if no client is waiting."""
         controller, point, now = machine.controller, machine.disk.cib[1], self.world.now
         if controller is None or controller.stalled or point is None:
@@ -102,7 +107,7 @@ class CibWatch(Watch):
             self._behind_since.pop(machine.name, None)
         elif now - max(self._behind_since.setdefault(machine.name, now), controller.store_until) > BEHIND_MS:
             self.fail(
-                4,
+                Invariant.DURABILITY,
                 f"{machine.name} has version {document.version} in memory and {point.version} on disk, but "
                 "is not saving it",
             )
@@ -125,7 +130,7 @@ class CibWatch(Watch):
             if mark in marks or self._may_be_aside(mark, acknowledged):
                 continue
             self.fail(
-                4,
+                Invariant.DURABILITY,
                 f"{mark}, acknowledged at {acknowledged.at_ms / 1000:.3f} s with copies on "
                 f"{acknowledged.kept_on} nodes, is missing from the CIB of {node} (members: {view_names})",
             )

@@ -2,21 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Mapping
 
 from crmd.recorded.graph_actions import TransitionKey
-from lab.simulator.promises.broken import Watch
-from lrmd.messages import OperationStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
-    from lrmd.events import SavedResource
-    from lrmd.messages import Finished, Operation
-
-PROMISE = 13
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
+from lrmd.events import SavedResource
+from lrmd.messages import Finished, Operation, OperationStatus
 
 
 class ExecutorWatch(Watch):
@@ -45,7 +38,10 @@ class ExecutorWatch(Watch):
             return
         record = saved.get(operation.resource)
         if record is None or all(each.call_id != result.call_id for each in (*record.history, *record.unacknowledged)):
-            self.fail(PROMISE, f"{node} reports {operation.action} of {operation.resource} before it is saved")
+            self.fail(
+                Invariant.EXECUTOR_RESULTS,
+                f"{node} reports {operation.action} of {operation.resource} before it is saved",
+            )
 
     def greeted(self, node: str, told: Iterable[Finished], saved: Mapping[str, SavedResource]) -> None:
         """Check that a newly connected controller receives every unacknowledged result."""
@@ -53,7 +49,7 @@ class ExecutorWatch(Watch):
         for result in (each for record in saved.values() for each in record.unacknowledged):
             if result.call_id not in calls:
                 self.fail(
-                    PROMISE,
+                    Invariant.EXECUTOR_RESULTS,
                     f"{node} does not resend the result of call {result.call_id} of {result.operation.resource}",
                 )
 
@@ -68,4 +64,6 @@ class ExecutorWatch(Watch):
     def began(self, node: str, operation: Operation) -> None:
         """Check that no recurring monitor runs after a stop, where it would report a false failure."""
         if operation.interval_ms and operation.transition_key not in self._monitors.get((node, operation.resource), ()):
-            self.fail(PROMISE, f"{node} still monitors {operation.resource} after its stop was requested")
+            self.fail(
+                Invariant.EXECUTOR_RESULTS, f"{node} still monitors {operation.resource} after its stop was requested"
+            )

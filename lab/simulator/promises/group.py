@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Protocol
 
-from heartbeat.corosync.events import GroupDelivered, Multicast, QuorumSaid, RingChanged
-from heartbeat.corosync.messages import Goodbye, Proposal, Standing
-from heartbeat.events import ControllerSaid
+from heartbeat.corosync.events import CorosyncEffect, CorosyncEvent, GroupDelivered, Multicast, QuorumSaid, RingChanged
+from heartbeat.corosync.messages import Goodbye, Proposal, RingId, Standing
+from heartbeat.events import ControllerSaid, DurableState
 from heartbeat.messages import (
     NO_QUORUM,
     Delivered,
@@ -21,28 +20,13 @@ from heartbeat.messages import (
 )
 from heartbeat.supervision.events import TellExecutor, ToController
 from ipc.supervision import ViewState
-from lab.simulator.promises.broken import Watch
+from lab.simulator.inspection import ProcessView
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.promises.membership import MembershipWatch
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
 
-if TYPE_CHECKING:
-    from heartbeat.corosync.events import CorosyncEffect, CorosyncEvent
-    from heartbeat.corosync.messages import RingId
-    from heartbeat.events import DurableState
-    from lab.simulator.promises.membership import MembershipWatch
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
-
-PROMISE = 19
 STAYS_MS = 1_000
-
-
-class Running(Protocol):
-    """The process that runs a messaging core."""
-
-    alive: bool
-
-    @property
-    def stalled(self) -> bool:
-        """Whether the process is paused."""
 
 
 class GroupWatch(Watch):
@@ -62,16 +46,16 @@ class GroupWatch(Watch):
         assert scenario.corosync is not None
         self.node_ids = dict(zip(scenario.nodes, scenario.corosync.node_ids, strict=True))
         self.dropped_ms = 2 * scenario.deadtime_ms + scenario.corosync.device_ms
-        """How long a node may keep a view after its peers have excluded it (guarantee V6)."""
+        """How long a node may keep a view after its peers have excluded it (bounded-exclusion)."""
         world.after(STAYS_MS, self._look)
 
-    def of(self, process: Running, name: str) -> NodeWatch:
+    def of(self, process: ProcessView, name: str) -> NodeWatch:
         """Create the checker for a new heartbeat process."""
         watch = self.nodes[name] = NodeWatch(self, process, name)
         return watch
 
     def unsettled(self) -> str:
-        """Return the reason why the nodes are not in one stable view (guarantee V9), or an empty string."""
+        """Return the reason why the nodes are not in one stable view (view-stability), or an empty string."""
         if len({watch.view for watch in self.nodes.values()}) > 1:
             return "the nodes are not in one view"
         if any(watch.proposed > watch.newest for watch in self.nodes.values()):
@@ -89,14 +73,17 @@ class GroupWatch(Watch):
             elif waiting and one.holds(number) and other.holds(number):
                 since = max(waiting[0][0], one.runs_since, other.runs_since)
                 if self.world.now - since > bound:
-                    text = f"M3: the message that {sender.name} sent to {receiver.name} at {since} ms was not delivered"
-                    self.fail(PROMISE, f"{text}, but view {number} continues")
+                    text = f"delivery-or-view-change: a message from {sender.name} to {receiver.name}"
+                    self.fail(
+                        Invariant.COROSYNC_CONTRACT,
+                        f"{text} has been pending since {since} ms, but view {number} continues",
+                    )
 
 
 class NodeWatch:
     """Checks the events and effects of one heartbeat process on the Corosync stack."""
 
-    def __init__(self, all_nodes: GroupWatch, process: Running, name: str) -> None:
+    def __init__(self, all_nodes: GroupWatch, process: ProcessView, name: str) -> None:
         self.process = process
         self.view: View | None = None
         self.newest = 0
@@ -130,7 +117,7 @@ class NodeWatch:
         return self.process.alive and self.view is not None and self.view.number == number
 
     def _fail(self, rule: str, text: str) -> None:
-        self._all.fail(PROMISE, f"{rule}: {self._name} {text}")
+        self._all.fail(Invariant.COROSYNC_CONTRACT, f"{rule}: {self._name} {text}")
 
     def resumed(self, duration_ms: int) -> None:
         """Check that a long pause has ended the node's view before any other event is handled."""
@@ -138,7 +125,7 @@ class NodeWatch:
         if conf is not None and duration_ms > conf.token_ms and self._me not in self._all.goodbyes:
             self._over = self._me.generation
             if self.view is not None and self.process.alive:
-                self._fail("V7", f"is still in view {self.view.number} after a pause of {duration_ms} ms")
+                self._fail("pause-detection", f"is still in view {self.view.number} after a pause of {duration_ms} ms")
 
     def given(self, event: CorosyncEvent) -> None:
         """Record an event before the core receives it."""
@@ -186,18 +173,23 @@ class NodeWatch:
     def _says(self, standing: Standing, on_disk: DurableState) -> None:
         life = self._me = standing.sender
         if life.generation > on_disk.generation or self._all.lives.setdefault(life, self) is not self:
-            self._fail("V3", f"uses generation {life.generation}, which is not on its disk or was used before")
+            self._fail(
+                "unique-incarnation", f"uses generation {life.generation}, which is not on its disk or was used before"
+            )
         if life.generation <= self._over:
-            self._fail("V7", f"uses generation {life.generation}, which a pause has ended")
+            self._fail("pause-detection", f"uses generation {life.generation}, which a pause has ended")
         if (proposal := standing.proposal) is not None:
             self.proposed = proposal.number
             first = self._all.proposals.setdefault((self._name, proposal.number), (life, proposal))
             if proposal.number > on_disk.voted or first != (life, proposal):
-                self._fail("V2", f"proposes view {proposal.number}, which is not on its disk or was proposed before")
+                self._fail(
+                    "monotonic-views",
+                    f"proposes view {proposal.number}, which is not on its disk or was proposed before",
+                )
 
     def _holds(self, view: View | None) -> None:
         if self._told_executor != (number := 0 if view is None else view.number):
-            self._fail("V8", f"reports view {number} to its controller before its executor")
+            self._fail("executor-first", f"reports view {number} to its controller before its executor")
         self.view, self.newest, self._all.changed_at = view, max(self.newest, number), self._world.now
 
     def _installs(self, message: ViewInstalled) -> None:
@@ -205,7 +197,7 @@ class NodeWatch:
         said = [self._all.proposals.get((name, view.number)) for name in view.names]
         terms = {(each[1].ring, each[1].nodes) for each in said if each is not None}
         if tuple(each and each[0] for each in said) != view.members or len(terms) > 1:
-            self._fail("V1", f"installs {view}, which not all its members have proposed: {said}")
+            self._fail("view-agreement", f"installs {view}, which not all its members have proposed: {said}")
         self._all.membership.installed(self._name, view)
         self._all.installed.setdefault(self._me, []).append(view)
         self._holds(view)
@@ -219,9 +211,13 @@ class NodeWatch:
         between = [each for each in self._all.installed.get(member, ()) if before.number < each.number < view.number]
         was_away = member not in view.members or any(self._me not in each.members for each in between)
         if was_away and member.name not in (*message.left, *message.lost):
-            self._fail("V4", f"installs view {view.number} without reporting the absence of {member.name}")
+            self._fail(
+                "rejoin-after-partition", f"installs view {view.number} without reporting the absence of {member.name}"
+            )
         if member.name in message.left and member not in self._all.goodbyes:
-            self._fail("V5", f"reports that {member.name} left cleanly, although it sent no leave announcement")
+            self._fail(
+                "clean-leave", f"reports that {member.name} left cleanly, although it sent no leave announcement"
+            )
         if member not in view.members and member not in self._all.goodbyes:
             other = self._all.lives[member]
             if other.view is not None and {member, self._me} <= set(other.view.members):
@@ -237,7 +233,7 @@ class NodeWatch:
             return
         left_ms = max(at, self.runs_since, self._agreeing_since) + self._all.dropped_ms - self._world.now
         if left_ms < 0:
-            self._fail("V6", f"is still in view {number}, although {by} excluded it at {at} ms")
+            self._fail("bounded-exclusion", f"is still in view {number}, although {by} excluded it at {at} ms")
         self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
 
     def _judges(self, quorum: Quorum) -> None:
@@ -246,12 +242,17 @@ class NodeWatch:
             return
         ring = self._all.proposals[self._name, self.view.number][1].ring
         if quorum.quorate and (ring not in self._granted or (self._refused and self._refused.ring >= ring)):
-            self._fail("Q5", f"has quorum in view {self.view.number}, which votequorum does not give to {ring}")
+            self._fail(
+                "quorum-with-view", f"has quorum in view {self.view.number}, which votequorum does not give to {ring}"
+            )
         self._all.membership.judged_on_corosync(self._me, quorum)
 
     def _delivers(self, message: Delivered) -> None:
         if self.view is None or message.view != self.view.number or message.sender not in self.view.members:
-            self._fail("M1", f"receives a message from {message.sender} for view {message.view} while in {self.view}")
+            self._fail(
+                "same-view-delivery",
+                f"receives a message from {message.sender} for view {message.view} while in {self.view}",
+            )
         waiting = self._all.under_way.get((message.sender, self._me, message.view))
         if not waiting or waiting.popleft()[1] != message.payload:
-            self._fail("M2", f"receives a message from {message.sender} out of order in view {message.view}")
+            self._fail("fifo-delivery", f"receives a message from {message.sender} out of order in view {message.view}")

@@ -9,12 +9,10 @@ Source: Herlihy and Wing, "Linearizability" (1990); for the list, Kingsbury and 
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import TYPE_CHECKING, Literal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+from typing import Literal
 
 Entries = tuple[str, ...]
 

@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Collection
 
-from lab.simulator.promises.broken import Watch
+from lab.simulator.promises.broken import Invariant, Watch
 from lab.simulator.promises.resources import promotion_of
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
-    from lrmd.messages import Operation
-
-PROMISE = 22
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
+from lrmd.messages import Operation
 
 Instance = tuple[str, str]
 """A node, and the executor's name of a resource or the name of a promoted role."""
@@ -28,10 +22,14 @@ class InterruptionWatch(Watch):
         self.release()
 
     def protect(
-        self, request: str, instances: Collection[Instance], nodes: Collection[str], promise: int = PROMISE
+        self,
+        request: str,
+        instances: Collection[Instance],
+        nodes: Collection[str],
+        invariant: Invariant = Invariant.NO_NEEDLESS_INTERRUPTION,
     ) -> None:
         """Require that these instances and nodes keep running until `release`."""
-        self._request, self._instances, self._nodes, self._promise = request, set(instances), nodes, promise
+        self._request, self._instances, self._nodes, self._invariant = request, set(instances), nodes, invariant
 
     def release(self) -> None:
         """End the protection."""
@@ -42,7 +40,7 @@ class InterruptionWatch(Watch):
         name = {"stop": operation.resource, "demote": promotion_of(operation.resource)}.get(operation.action, "")
         if (node, name) in self._instances:
             what = f"{operation.action} of {operation.resource} on {node}"
-            self.fail(self._promise, f"{what} is not required by: {self._request}")
+            self.fail(self._invariant, f"{what} is not required by: {self._request}")
 
     def migrated(self, resource: str, source: str, target: str) -> None:
         """Move the protection along with a live migration, which interrupts nothing."""
@@ -53,4 +51,4 @@ class InterruptionWatch(Watch):
     def node_down(self, node: str, reason: str) -> None:
         """Check a node that loses its power or its disks."""
         if node in self._nodes:
-            self.fail(self._promise, f"the loss of {node} ({reason}) is not required by: {self._request}")
+            self.fail(self._invariant, f"the loss of {node} ({reason}) is not required by: {self._request}")

@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from heartbeat.packets import Accept, Propose, ViewId, view_id
-from lab.simulator.promises.broken import Watch
-
-if TYPE_CHECKING:
-    from heartbeat.events import DurableState
-    from heartbeat.messages import Member, Quorum, View
-    from heartbeat.packets import Packet
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
+from heartbeat.events import DurableState
+from heartbeat.messages import Member, Quorum, View
+from heartbeat.packets import Accept, Packet, Propose, ViewId, view_id
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
 
 
 class MembershipWatch(Watch):
@@ -38,9 +33,12 @@ class MembershipWatch(Watch):
         """Check that a packet's generation and vote are on disk and were not used by another process."""
         generation = packet.sender.generation
         if generation > on_disk.generation:
-            self.fail(3, f"{node} uses generation {generation}, but has only {on_disk.generation} on disk")
+            self.fail(
+                Invariant.REPLICA_AGREEMENT,
+                f"{node} uses generation {generation}, but has only {on_disk.generation} on disk",
+            )
         if self._lives.setdefault((node, generation), process) != process:
-            self.fail(3, f"{node} reuses generation {generation}")
+            self.fail(Invariant.REPLICA_AGREEMENT, f"{node} reuses generation {generation}")
         if isinstance(packet, Accept):
             self._voted(node, packet.view, on_disk)
         elif isinstance(packet, Propose):
@@ -48,16 +46,25 @@ class MembershipWatch(Watch):
 
     def _voted(self, node: str, view: ViewId, on_disk: DurableState) -> None:
         if view.number > on_disk.voted:
-            self.fail(3, f"{node} votes for view {view.number}, but has only {on_disk.voted} on disk")
+            self.fail(
+                Invariant.REPLICA_AGREEMENT,
+                f"{node} votes for view {view.number}, but has only {on_disk.voted} on disk",
+            )
         other = self._votes.setdefault((node, view.number), view.coordinator)
         if other != view.coordinator:
-            self.fail(3, f"{node} votes twice for view {view.number}: for {other} and for {view.coordinator}")
+            self.fail(
+                Invariant.REPLICA_AGREEMENT,
+                f"{node} votes twice for view {view.number}: for {other} and for {view.coordinator}",
+            )
 
     def agreed(self, node: str, view: View) -> None:
         """Check that all members voted for a view. A single-node view needs no vote."""
         silent = [each for each in view.names if self._votes.get((each, view.number)) != view.coordinator]
         if silent and len(view.members) > 1:
-            self.fail(3, f"{node} installs {view_id(view)}, for which {', '.join(silent)} did not vote")
+            self.fail(
+                Invariant.REPLICA_AGREEMENT,
+                f"{node} installs {view_id(view)}, for which {', '.join(silent)} did not vote",
+            )
 
     def installed(self, node: str, view: View) -> None:
         """Check that a view id is unique and that a node's view numbers increase, even across restarts.
@@ -69,14 +76,17 @@ class MembershipWatch(Watch):
             self.majorities.append(view)
         known = self._views.setdefault(name, view)
         if known != view:
-            self.fail(3, f"two views are called {name}: {known} and {view} (on {node})")
+            self.fail(Invariant.REPLICA_AGREEMENT, f"two views are called {name}: {known} and {view} (on {node})")
         if node not in view.names:
-            self.fail(3, f"{node} installs view {view.number} without being one of its members: {view.names}")
+            self.fail(
+                Invariant.REPLICA_AGREEMENT,
+                f"{node} installs view {view.number} without being one of its members: {view.names}",
+            )
         if self.is_majority(view):
             self._met_majority.update(view.members)
         newest = self._newest.get(node, 0)
         if view.number <= newest:
-            self.fail(3, f"{node} installs view {view.number} after {newest}")
+            self.fail(Invariant.REPLICA_AGREEMENT, f"{node} installs view {view.number} after {newest}")
         self._newest[node] = view.number
         self._view_of[node] = view
         self.world.reached["views"] += 1
@@ -88,9 +98,12 @@ class MembershipWatch(Watch):
         """
         view = self._view_of.get(life.name)
         if quorum.basis == "majority" and (view is None or not self.is_majority(view)):
-            self.fail(2, f"{life.name} wrongly treats {view} as a majority")
+            self.fail(Invariant.SINGLE_DC, f"{life.name} wrongly treats {view} as a majority")
         if quorum.config_writes and life not in self._met_majority:
-            self.fail(4, f"{life.name} allows configuration changes, but has not been in a majority since it started")
+            self.fail(
+                Invariant.DURABILITY,
+                f"{life.name} allows configuration changes, but has not been in a majority since it started",
+            )
 
     def judged_on_corosync(self, life: Member, quorum: Quorum) -> None:
         """Check a node's quorum state on Corosync.
@@ -101,12 +114,13 @@ class MembershipWatch(Watch):
         if quorum.quorate:
             self._had_quorum.add(view)
         if quorum.basis == "majority" and not self.is_majority(view):
-            self.fail(2, f"{life.name} wrongly treats {view} as a majority")
+            self.fail(Invariant.SINGLE_DC, f"{life.name} wrongly treats {view} as a majority")
         if quorum.config_writes and not self.is_majority(view):
             self.world.reached["halves that could write"] += 1
             if 2 * len(view.members) < self.size or self._wrote.isdisjoint(view.members):
                 self.fail(
-                    4, f"{life.name} allows configuration changes in {view}, which does not descend from a majority"
+                    Invariant.DURABILITY,
+                    f"{life.name} allows configuration changes in {view}, which does not descend from a majority",
                 )
         if quorum.config_writes:
             self._wrote.add(life)

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
+from heartbeat.node import HeartbeatNode
 from heartbeat.packets import WITHOUT_ARBITER
-from lab.simulator.promises.broken import Watch
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from heartbeat.node import HeartbeatNode
+from lab.simulator.promises.broken import Invariant, Watch
 
 
 class PairWatch(Watch):
@@ -24,5 +20,5 @@ class PairWatch(Watch):
         if self.scenario.fencing and any(core.quorum.basis == "alone" for core in alone):
             return  # A node that starts alone fences its unreachable peer before it starts any resource.
         if len(alone) == 2 and any(core.arbiter_stance != WITHOUT_ARBITER for core in alone):
-            self.fail(11, "both nodes have quorum without each other")
+            self.fail(Invariant.SINGLE_SURVIVOR, "both nodes have quorum without each other")
         self.world.reached["nodes that went on alone"] += len(alone) == 1

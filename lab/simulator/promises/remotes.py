@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from lab.simulator.inspection import MachineView
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.scenario import FAULTS_BEGIN_MS, Scenario
+from lab.simulator.world import World
+from lrmd.messages import Finished
 
-from lab.simulator.promises.broken import Watch
-from lab.simulator.scenario import FAULTS_BEGIN_MS
-
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
-    from lrmd.messages import Finished
-
-LOOK_MS = 100
 NEWS_MS = 5_000
 """How long a report that a remote node is unreachable may be in transit while the node joins through another member."""
 
@@ -30,15 +23,9 @@ class RemoteWatch(Watch):
         """The time of the latest join, by remote node and DC."""
         self._stop_failed: set[str] = set()
 
-    def look(self, cluster: SimulatedCluster) -> None:
-        """Sample the reachability of all remote nodes now and periodically afterwards."""
-        passes = cluster.network.stream_passes
-        awake = [name for name, each in cluster.machines.items() if each.controller and not each.controller.stalled]
-        for name, remote in cluster.remotes.items():
-            answers = remote.daemon is not None and remote.daemon.answers and cluster.network.weather.loss < 0.1
-            members = frozenset(each for each in awake if answers and passes(each, name) and passes(name, each))
-            self._reached_by[name][members] = self.world.now
-        self.world.after(LOOK_MS, lambda: self.look(cluster))
+    def reachable(self, node: str, members: frozenset[str]) -> None:
+        """Record which members can currently reach a remote node."""
+        self._reached_by[node][members] = self.world.now
 
     def last_missed(self, node: str) -> int:
         """Return the last time at which any member could not reach the remote node."""
@@ -58,8 +45,10 @@ class RemoteWatch(Watch):
         if operation == "stop" and node in self._reached_by:
             self._stop_failed.add(node)
 
-    def fencing_ordered(self, dc: SimulatedMachine, target: str) -> None:
+    def fencing_ordered(self, dc: MachineView, target: str) -> None:
         """Check that at some time since the remote node joined, none of the DC's members could reach it."""
+        if not self.scenario.is_known_safe:
+            return
         state, seen = dc.controller_state(), self._reached_by.get(target)
         if state is None or not seen or target in self._stop_failed:
             return
@@ -68,4 +57,7 @@ class RemoteWatch(Watch):
             FAULTS_BEGIN_MS * (self.world.now > FAULTS_BEGIN_MS), self._joined_at.get((target, dc.name), 0) - NEWS_MS
         )
         if not any(at >= since and who.isdisjoint(state.members) for who, at in seen.items()):
-            self.fail(17, f"{dc.name} requests fencing of {target}, which has been reachable since {since} ms")
+            self.fail(
+                Invariant.JUSTIFIED_REMOTE_FENCING,
+                f"{dc.name} requests fencing of {target}, which has been reachable since {since} ms",
+            )

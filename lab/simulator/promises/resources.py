@@ -9,22 +9,16 @@ violates exclusive-claim, even if no harm results.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Collection
 
 from crmd.recorded.graph_actions import TransitionKey
+from heartbeat.messages import Member
 from lab.simulator.bundles import CLONED
-from lab.simulator.promises.broken import Watch
-from lrmd.messages import inner_name
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from heartbeat.messages import Member
-    from lab.simulator.promises.membership import MembershipWatch
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
-    from lrmd.messages import Operation
-
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.promises.membership import MembershipWatch
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
+from lrmd.messages import Operation, inner_name
 
 HURRIED_MAX = 4
 """The limit on consecutive monitors that run without their interval. A pause or an executor crash can cause one."""
@@ -64,7 +58,10 @@ class ResourceWatch(Watch):
     def began(self, node: str, operation: Operation, running: Collection[str]) -> None:
         """Check that a new operation is the only one for its resource and has not been executed before."""
         if operation.resource and operation.resource in running:
-            self.fail(6, f"{operation.action} of {operation.resource} on {node} begins while another operation runs")
+            self.fail(
+                Invariant.EXACTLY_ONCE,
+                f"{operation.action} of {operation.resource} on {node} begins while another operation runs",
+            )
         if operation.action == "monitor" and self._left.get(operation.resource) == node:
             del self._left[operation.resource]  # The resource is monitored again, so the other invariants apply.
         self._follow_migration(node, operation)
@@ -82,7 +79,10 @@ class ResourceWatch(Watch):
         if not is_ordered(operation):
             return
         if (node, key) in self._performed:
-            self.fail(6, f"{operation.action} of {operation.resource} ({key}) is executed twice on {node}")
+            self.fail(
+                Invariant.EXACTLY_ONCE,
+                f"{operation.action} of {operation.resource} ({key}) is executed twice on {node}",
+            )
         self._performed.add((node, key))
         if operation.action == "stop":
             self._stopped_in[node, operation.resource] = _transition(operation)
@@ -95,7 +95,10 @@ class ResourceWatch(Watch):
         elif operation.action == "migrate_from" and self._sent_to.get(guest) != node and self.scenario.is_exclusive:
             others = _others(self._holders.get(guest, []), node)
             if others:
-                self.fail(1, f"migrate_from of {guest} begins on {node} without a migrate_to, while {others} has it")
+                self.fail(
+                    Invariant.SINGLE_ACTIVE,
+                    f"migrate_from of {guest} begins on {node} without a migrate_to, while {others} has it",
+                )
 
     def _monitored(self, node: str, operation: Operation) -> None:
         """Check that a recurring operation keeps its interval. It repeats at once if its result is discarded."""
@@ -105,7 +108,8 @@ class ResourceWatch(Watch):
         self._hurried[one] = self._hurried[one] + 1 if hurries else 0
         if self._hurried[one] >= HURRIED_MAX:
             self.fail(
-                6, f"{operation.action} of {operation.resource} on {node} repeats without waiting for its interval"
+                Invariant.EXACTLY_ONCE,
+                f"{operation.action} of {operation.resource} on {node} repeats without waiting for its interval",
             )
 
     def ended(self, node: str, operation: Operation) -> None:
@@ -115,6 +119,8 @@ class ResourceWatch(Watch):
 
     def activated(self, node: str, resource: str, in_maintenance: Callable[[str], bool] = lambda _: False) -> None:
         """Record a start, and check that no other node holds or claims the resource."""
+        if not self.scenario.is_known_safe:
+            return
         if resource == CLONED and self.scenario.features:
             return
         holders = self._holders.setdefault(resource, [])
@@ -129,19 +135,24 @@ class ResourceWatch(Watch):
         self._last_holder[resource] = node
         left = self._left.get(resource, node)
         if left != node and self._may_know(node, left):
-            self.fail(8, f"{resource} is started on {node}, but {left} left it running when its software was stopped")
+            self.fail(
+                Invariant.LEFT_RUNNING,
+                f"{resource} is started on {node}, but {left} left it running when its software was stopped",
+            )
         if remotes := _others([each for each in holders if each in self.scenario.remotes], node):
-            self.fail(16, f"{resource} is started on {node} while {remotes} still has it")
+            self.fail(Invariant.REMOTE_SINGLE_ACTIVE, f"{resource} is started on {node} while {remotes} still has it")
         unreachable = (self._is_out_of_reach(each, node, resource, in_maintenance) for each in holders if each != node)
         if not self.scenario.is_exclusive or (not self.scenario.fencing and all(unreachable)):
             if len(holders) > 1:
                 self.were_twice.add(resource)
             return
         if len(holders) > 1:
-            self.fail(1, f"{resource} is started on {node} while {_others(holders, node)} still has it")
+            self.fail(
+                Invariant.SINGLE_ACTIVE, f"{resource} is started on {node} while {_others(holders, node)} still has it"
+            )
         if self.scenario.fencing and len(claims) > 1:
             text = f"{resource} is started on {node} before {_others(claims, node)} is confirmed down"
-            self.fail(5, text)
+            self.fail(Invariant.EXCLUSIVE_CLAIM, text)
 
     def _is_out_of_reach(self, holder: str, node: str, resource: str, in_maintenance: Callable[[str], bool]) -> bool:
         """Return whether maintenance keeps a resource running on a holder that looks powered off to the other node."""
@@ -154,10 +165,12 @@ class ResourceWatch(Watch):
 
     def departs(self, node: str, guest: str) -> None:
         """Check that no other host has any part of a guest whose live migration begins."""
+        if not self.scenario.is_known_safe:
+            return
         self.world.reached["live migrations"] += 1
         others = _others(self._holders.get(guest, []), node)
         if others and self.scenario.is_exclusive:
-            self.fail(1, f"{guest} migrates from {node} while {others} has it")
+            self.fail(Invariant.SINGLE_ACTIVE, f"{guest} migrates from {node} while {others} has it")
 
     def arrived(self, node: str, guest: str) -> None:
         """Record that a guest, or a partial copy of it, has arrived on a host by live migration."""
@@ -186,6 +199,8 @@ class ResourceWatch(Watch):
         - Without fencing, the source reported that late arrival to another DC, which was lost before it acted.
         - The resource is a fencing device whose start was pending on a lost node. Its starts wait for no fencing.
         """
+        if not self.scenario.is_known_safe:
+            return
         one = (node, operation.resource)
         stop, start = self._overtook.get(one), _transition(operation)
         told = self._late_report_to.get(operation.resource)
@@ -193,12 +208,16 @@ class ResourceWatch(Watch):
         repeated = operation.agent.standard == "stonith" and (operation.resource, *start) in self._lost_starts
         if one not in self._lied and not raced and not repeated:
             self.fail(
-                6, f"{operation.resource} is started on {node}, where it runs already ({operation.transition_key})"
+                Invariant.EXACTLY_ONCE,
+                f"{operation.resource} is started on {node}, where it runs already ({operation.transition_key})",
             )
 
     def started_beside(self, node: str, resource: str) -> None:
         """Report a start on a node where an earlier instance survived its stop."""
-        self.fail(1, f"{resource} is started on {node}, where an earlier instance survived a successful stop")
+        self.fail(
+            Invariant.SINGLE_ACTIVE,
+            f"{resource} is started on {node}, where an earlier instance survived a successful stop",
+        )
 
     def stopped(self, node: str, resource: str, *, heard: bool) -> None:
         """Record a successful stop or a negative probe. The claim ends only if a DC receives the result (`heard`)."""

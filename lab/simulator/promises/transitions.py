@@ -2,34 +2,29 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 from cib.values.scalars import INFINITY
 from crmd.recorded.graph_actions import is_cancel, is_delete, waits_for_result
-from lab.simulator.promises.broken import Watch
-from pengine.graph import PSEUDO_EVENT, RSC_OP
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from ipc.log.record import Note
-    from lab.simulator.controller import ControllerProcess
-    from pengine.graph import Action, Graph, Synapse
-
-PROMISE = 15
+from ipc.log.record import Note
+from lab.simulator.inspection import ControllerView
+from lab.simulator.invariants import Invariants
+from lab.simulator.promises.broken import Invariant, Watch
+from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, Synapse
 
 
 class TransitionWatch(Watch):
     """Compares one controller's action requests with the transition graphs that it received."""
 
-    def __init__(self, dc: ControllerProcess, uuid: str) -> None:
+    def __init__(self, dc: ControllerView, uuid: str, invariants: Invariants) -> None:
         """`uuid` identifies the controller in its transition keys."""
-        super().__init__(dc.world, dc.machine.cluster.scenario)
+        super().__init__(invariants.world, invariants.scenario)
         self._dc = dc
         self._known: set[tuple[object, int, str]] = set()
         """The nodes that have already been checked, by term and transition."""
         self._uuid = uuid
-        self._cluster = dc.machine.cluster
+        self._invariants = invariants
+        self._machine = invariants.members[dc.node]
         self._newest: tuple[Synapse, ...] = ()
         self._synapses: dict[int, dict[int, Synapse]] = {}
         """The synapses by transition number and action id."""
@@ -46,41 +41,43 @@ class TransitionWatch(Watch):
                 self._synapses[int(note.fields["transition"])] = {each.actions[0].id: each for each in self._newest}
                 self._note_lost_starts(int(note.fields["transition"]))
             case "result.unexpected":
-                self._cluster.invariants.resources.reported_late(str(note.fields["resource"]), self._uuid)
+                self._invariants.resources.reported_late(str(note.fields["resource"]), self._uuid)
             case "transition.aborted":
                 self._aborted_at[int(note.fields["transition"])] = self.world.now
             case "order":
                 self._ordered(int(note.fields["transition"]), int(note.fields["action"]))
             case "fence.ordered":
-                self._cluster.invariants.fencing.ordered(self._dc.machine, str(note.fields["target"]))
-                self._cluster.invariants.remotes.fencing_ordered(self._dc.machine, str(note.fields["target"]))
+                self._invariants.fencing.ordered(self._machine, str(note.fields["target"]))
+                self._invariants.remotes.fencing_ordered(self._machine, str(note.fields["target"]))
             case "remote.joined":
-                self._cluster.invariants.remotes.joined(self._dc.machine.name, str(note.fields["node"]))
+                self._invariants.remotes.joined(self._dc.node, str(note.fields["node"]))
             case "action.lost":
-                self._cluster.invariants.remotes.lost(str(note.fields["node"]), str(note.fields["operation"]))
+                self._invariants.remotes.lost(str(note.fields["node"]), str(note.fields["operation"]))
 
     def _note_lost_starts(self, transition: int) -> None:
         pending = "lrm/*/lrm_resource[@class='stonith']/lrm_rsc_op[@operation='start'][@op-status='-1']/.."
         for row in self._dc.core.document.root.iterfind("status/node_state"):
             if row.get("uname") not in self._dc.lives() or row.get("join") != "member":
                 for device in row.iterfind(pending):
-                    self._cluster.invariants.resources.start_was_lost(device.get("id", ""), transition, self._uuid)
+                    self._invariants.resources.start_was_lost(device.get("id", ""), transition, self._uuid)
 
     def _ordered(self, transition: int, identity: int) -> None:
-        synapse, invariants = self._synapses[transition][identity], self._cluster.invariants
+        synapse, invariants = self._synapses[transition][identity], self._invariants
         action = synapse.actions[0]
-        what = f"{self._dc.machine.name} requests {action.task_key} on {action.node_name}"
+        what = f"{self._dc.node} requests {action.task_key} on {action.node_name}"
         # Actions that became ready in the same instant as the abort may still be sent.
         if self._aborted_at.get(transition, self.world.now) < self.world.now and synapse.priority < INFINITY:
-            self.fail(PROMISE, f"{what} in transition {transition}, which was aborted")
+            self.fail(Invariant.GRAPH_ORDER, f"{what} in transition {transition}, which was aborted")
         for needed in _operations_before(synapse, self._synapses[transition]):
             if not invariants.executor.has_result(self._uuid, transition, needed.id):
-                self.fail(PROMISE, f"{what}, but {needed.task_key} on {needed.node_name} has no result")
-        node = self._cluster.machines.get(action.node_name or "")
+                self.fail(Invariant.GRAPH_ORDER, f"{what}, but {needed.task_key} on {needed.node_name} has no result")
+        node = self._invariants.members.get(action.node_name or "")
         if node is not None and action.task == "start":
-            invariants.fencing.start_ordered(self._dc.machine, node)
+            invariants.fencing.start_ordered(self._machine, node)
         if node is not None and (unaware := self._unaware_of(node.name, transition)):
-            self.fail(PROMISE, f"{what}, which has not joined according to the CIB of {', '.join(unaware)}")
+            self.fail(
+                Invariant.GRAPH_ORDER, f"{what}, which has not joined according to the CIB of {', '.join(unaware)}"
+            )
 
     def _unaware_of(self, node: str, transition: int) -> list[str]:
         """Return the members that would assume `node` runs nothing if it were lost now together with the DC.
@@ -92,9 +89,9 @@ class TransitionWatch(Watch):
         if node not in taking_part or (term, transition, node) in self._known:
             return []
         self._known.add((term, transition, node))
-        running = (machine.controller for name, machine in self._cluster.machines.items() if name in taking_part)
+        running = (machine.controller for name, machine in self._invariants.members.items() if name in taking_part)
         serving = (each for each in running if each and each is not self._dc and each.core.dc and each.term() == term)
-        return [each.machine.name for each in serving if not each.works_apart and not _taking_part(each, node)]
+        return [each.node for each in serving if not each.works_apart and not _taking_part(each, node)]
 
 
 def _operations_before(synapse: Synapse, graph: dict[int, Synapse]) -> Iterator[Action]:
@@ -110,7 +107,7 @@ def _operations_before(synapse: Synapse, graph: dict[int, Synapse]) -> Iterator[
             yield action
 
 
-def _taking_part(controller: ControllerProcess, only: str = "") -> set[str]:
+def _taking_part(controller: ControllerView, only: str = "") -> set[str]:
     """Return the nodes that have joined and are not shutting down, according to a controller's CIB."""
     rows = controller.core.document.root.iterfind("status/node_state" + (f"[@uname='{only}']" if only else ""))
     return {row.get("uname", "") for row in rows if row.get("join") == row.get("expected") == "member"}

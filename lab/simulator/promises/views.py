@@ -2,18 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from heartbeat.packets import Accept, Heartbeat, Propose, ViewId, view_id
-from lab.simulator.promises.broken import Watch
-
-if TYPE_CHECKING:
-    from heartbeat.messages import Member, View
-    from heartbeat.packets import Packet
-    from lab.simulator.scenario import Scenario
-    from lab.simulator.world import World
-
-PROMISE = 14
+from heartbeat.messages import Member, View
+from heartbeat.packets import Accept, Heartbeat, Packet, Propose, ViewId, view_id
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.scenario import Scenario
+from lab.simulator.world import World
 
 
 class ViewWatch(Watch):
@@ -35,7 +28,7 @@ class ViewWatch(Watch):
         """Record the node's new view, or None if it has lost its view."""
         if view is not None:
             if len(view.members) == 1 and self.world.now < self._waits_until:
-                self.fail(PROMISE, f"{self._node} starts alone before initdead has passed")
+                self.fail(Invariant.CURRENT_VIEW, f"{self._node} starts alone before initdead has passed")
             self._waits_until = 0
         self._view, self._over = view, None
         members = view.members if view is not None else ()
@@ -76,7 +69,7 @@ class ViewWatch(Watch):
         true = self._view.number if self._view is not None else 0
         if said != true:
             self.fail(
-                PROMISE,
+                Invariant.CURRENT_VIEW,
                 f"{self._node} votes for {vote.view}, which lists its previous view as {said} instead of {true}",
             )
 
@@ -86,4 +79,7 @@ class ViewWatch(Watch):
         signs = [(at + deadtime, f"{member.name} is silent") for member, at in self._heard_at.items()]
         for since, why in (*signs, *([self._over] if self._over else ())):
             if self.world.now - since > deadtime:
-                self.fail(PROMISE, f"{self._node} is still in {view}, and has known since {since} ms that {why}")
+                self.fail(
+                    Invariant.CURRENT_VIEW,
+                    f"{self._node} is still in {view}, and has known since {since} ms that {why}",
+                )

@@ -1,36 +1,25 @@
-"""Simulates a user's cluster, records its events, and detects problems such as a resource that is active twice."""
+"""Records the events of a random drill, and detects problems such as a resource that is active on two nodes."""
 
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from lab.drill.devices import SWITCH_NOTHING, Devices
+from crmd.events import Scheduled
+from ipc.log.record import Note
+from lab.drill.devices import SWITCH_NOTHING
 from lab.drill.model import ClusterModel, configured_name
+from lab.drill.needs import Need
 from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
-from lab.simulator.corosync.cluster import CorosyncCluster
-from lab.simulator.promises.fencing import FencingWatch
-from lab.simulator.promises.orders import OrderWatch
-from lab.simulator.promises.remotes import RemoteWatch
-from lab.simulator.promises.resources import ResourceWatch
-from lab.simulator.world import BOOT_OFFSET_MS, World
-from lrmd.messages import inner_name
+from lab.simulator.inspection import MachineView, ProcessView
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.observer import Observer
+from lrmd.messages import Operation, inner_name
 from manage.common.durations import human_duration
 from manage.drill.random_messages import Event, Finding, Kind
 from pengine.constants import CLONE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from crmd.events import Scheduled
-    from ipc.log.record import Note
-    from lab.drill.needs import Need
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.process import SimulatedProcess
-    from lrmd.messages import Execute, Operation
-    from stonith.device import Device
+from stonith.device import Device
 
 USUAL_PACE, BUSY_PACE = (0.8, 1.2), (1.5, 2.0)
 """The ranges of the factor by which an operation's last observed duration is multiplied."""
@@ -59,52 +48,11 @@ class Deed(NamedTuple):
     node: str
 
 
-class _Untraced(World):
-    """A simulation that discards its trace."""
+class DrillObserver(Observer):
+    """Collects the timeline and the findings of one drill seed, and supplies the durations of its operations."""
 
-    def trace(self, who: str, what: str) -> None: ...
-
-
-class _AnyOrders(OrderWatch):
-    """What may be done without quorum is for the configuration to say."""
-
-    def _has_quorum(self, node: str, order: Execute) -> None: ...
-
-
-class _AnyResources(ResourceWatch):
-    """What keeps two nodes apart is the configuration, which is in question here: `DrilledCluster` looks itself."""
-
-    def activated(self, node: str, resource: str, in_maintenance: Callable[[str], bool] = bool) -> None: ...
-    def departs(self, node: str, guest: str) -> None: ...
-    def started_again(self, node: str, operation: Operation) -> None: ...
-
-
-class _AnyFencing(FencingWatch):
-    def started(self, node: SimulatedMachine) -> None: ...
-
-
-class _AnyRemotes(RemoteWatch):
-    def fencing_ordered(self, dc: SimulatedMachine, target: str) -> None: ...
-
-
-class DrilledCluster(SimulatedCluster):
-    """A simulated cluster with a user's configuration.
-
-    It runs a series of episodes. Each begins with a stable cluster, injects faults, and ends when the cluster is stable
-    again.
-    """
-
-    def __init__(self, model: ClusterModel, seed: int) -> None:
-        world, scenario = _Untraced(seed), replace(model.scenario, seed=seed)
-        super().__init__(world, scenario, model.content)
-        self.model = model
-        self.power = self.devices = Devices(self)
-        self.invariants.resources = _AnyResources(world, scenario, self.invariants.membership)
-        self.invariants.orders = _AnyOrders(world, scenario, self.invariants.membership)
-        self.invariants.fencing = _AnyFencing(world, scenario)
-        self.invariants.remotes = _AnyRemotes(world, scenario)
-        for machine in self.all_machines.values():
-            machine.clock_error_ms = model.now * 1000 - BOOT_OFFSET_MS
+    def __init__(self, model: ClusterModel, cluster: SimulatedCluster) -> None:
+        self.model, self.cluster, self.world, self.scenario = model, cluster, cluster.world, cluster.scenario
         self.findings: list[Finding] = []
         self.chains: list[list[Event]] = []
         self.begin_episode()
@@ -152,36 +100,36 @@ class DrilledCluster(SimulatedCluster):
         tied = {self.model.tied_to(each) for each in (name, *(need.base for need in self.model.needs.get(name, ())))}
         return tuple(each for each in self.chain if not each.resource or self.model.tied_to(each.resource) in tied)
 
-    def noted(self, process: SimulatedProcess, note: Note) -> None:
+    def on_log(self, process: ProcessView, note: Note) -> None:
         """Add a daemon's log record to the timeline if it is relevant."""
-        if note.event in _STIRRING and self._counted(note.event, process.machine.name) <= REPEATED_MAX:
+        if note.event in _STIRRING and self._counted(note.event, process.node) <= REPEATED_MAX:
             self.stirred_at = self.world.now
         if note.event not in _TOLD or (note.event == "quorum.changed" and note.fields["quorate"]):
             return
-        text = f"{process.machine.name}: {note.text}"
+        text = f"{process.node}: {note.text}"
         if note.event == "quorum.changed":
-            text = f"{process.machine.name} has no quorum"
+            text = f"{process.node} has no quorum"
         is_news = self._counted(text) <= 2 and (note.event != "peer.lost" or self._counted(note.text) == 1)
         if is_news and len(self.chains) > 1:
             self.tell_event(text, configured_name(str(note.fields.get("resource", ""))))
 
-    def decided(self, node: str, answer: Scheduled) -> None:
+    def on_schedule(self, node: str, answer: Scheduled) -> None:
         """Record whether a node ran the scheduler without quorum."""
-        controller = self.machines[node].controller
+        controller = self.cluster.machines[node].controller
         if controller is not None and not controller.core.cluster_state().quorate:
             self.without_quorum.add(node)
 
-    def power_changed(self, machine: SimulatedMachine, reason: str = "") -> None:
+    def on_power(self, machine: MachineView, reason: str) -> None:
         """Record machines that boot or reset themselves."""
         who = machine.name
-        if who in self.remotes and self.remotes[who].launcher:
+        if who in self.cluster.remotes and self.cluster.remotes[who].launcher:
             return
         if machine.powered and machine.boots > 1:
             self.tell_event(f"{who} has booted")
             self.booted_at[who] = self.world.now
             if self._counted("boot", who) <= FENCED_MAX:
                 self.stirred_at = self.world.now
-        elif not machine.powered and self.power.has_power(who):
+        elif not machine.powered and self.cluster.power.has_power(who):
             self.tell_event(f"{who} resets itself: {reason}")
 
     def _counted(self, *what: str) -> int:
@@ -194,12 +142,12 @@ class DrilledCluster(SimulatedCluster):
         """Draw the factor by which an operation's last observed duration is multiplied."""
         return self.world.rng.uniform(*(BUSY_PACE if self.is_busy else USUAL_PACE))
 
-    def fault_of(self, node: str, operation: Operation) -> AgentFault | None:
+    def begin_operation(self, node: str, operation: Operation) -> AgentFault | None:
         """Check an operation that is about to begin, and return its simulated duration and outcome."""
         name, task = configured_name(operation.resource), operation.action
         if task not in DEEDS or name not in self.model.primitives:
             return None
-        machine = self.all_machines[node]
+        machine = self.cluster.all_machines[node]
         took_ms = self.model.took_ms(name, inner_name(operation.resource)[1] or node, task)
         is_idle_stop = task == "stop" and operation.resource not in machine.resources.active
         fails = (task, name) in self.to_fail and not is_idle_stop
@@ -255,7 +203,7 @@ class DrilledCluster(SimulatedCluster):
         """Report a finding if the resource that is being started or promoted already has that role elsewhere."""
         name = configured_name(operation.resource)
         part = self.model.primitives[name]
-        others = [each for each in self.all_machines.values() if each is not here]
+        others = [each for each in self.cluster.all_machines.values() if each is not here]
         if operation.action == "promote":
             holders = [each for each in others if name in map(configured_name, each.resources.promoted)]
             is_twice = len(holders) >= part.top().settings.promoted_max
@@ -345,21 +293,17 @@ class DrilledCluster(SimulatedCluster):
                 "delay the fencing of one node for longer than the device needs, for example with "
                 f"pcmk_delay_base='{first}:15s'"
             )
-            if len(self.machines) > 2 and self.scenario.no_quorum_policy == "ignore":
+            if len(self.cluster.machines) > 2 and self.scenario.no_quorum_policy == "ignore":
                 mend = "allow only a partition with quorum to fence: run 'crm configure property no-quorum-policy=stop'"
             self.find("both fenced", "", first, text, mend)
             self.is_spoilt = True
         if self._counted("fenced", target.name) > FENCED_MAX:
             self._is_restless(target.name, f"{target.name} is fenced repeatedly")
 
-    def trusts_reset(self, name: str, life: int) -> None:
+    def on_reset_assumed(self, node: str) -> None:
         """Record that the cluster assumes a node's watchdog has reset it."""
-        self.tell_event(f"{name} is assumed to have been reset by its watchdog")
+        self.tell_event(f"{node} is assumed to have been reset by its watchdog")
         self.stirred_at = self.world.now
-
-
-class DrilledOnCorosync(DrilledCluster, CorosyncCluster):
-    """A drilled cluster that uses the simulated Corosync stack."""
 
 
 def _time(milliseconds: int) -> str:

@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from cib.configuration import node_id
 from cib.typed.status_view import HistoryEntryView, node_history, node_states, remote_states
-from lab.simulator.promises.broken import Watch
-from lrmd.messages import OperationStatus, outer_name
-
-if TYPE_CHECKING:
-    from lab.simulator.cluster import SimulatedCluster
-    from lab.simulator.controller import ControllerProcess
-    from lab.simulator.machine import SimulatedMachine
-    from lab.simulator.remote_machine import SimulatedRemote
-    from lrmd.events import SavedResource
-    from lrmd.messages import Finished
+from lab.simulator.controller import ControllerProcess
+from lab.simulator.infrastructure import Infrastructure
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.remote_machine import SimulatedRemote
+from lrmd.events import SavedResource
+from lrmd.messages import Finished, OperationStatus, outer_name
 
 REST_MS = 6_000
 """The idle time after which every lost message must have been resent."""
@@ -27,7 +22,7 @@ _NOT_KEPT = ("notify", "meta-data", "validate-all")
 class RestWatch(Watch):
     """Compares the executors' records with the CIB of a DC that has been idle for a while."""
 
-    def check(self, cluster: SimulatedCluster) -> None:
+    def check(self, cluster: Infrastructure) -> None:
         """Check the nodes of every DC that has been idle for long enough."""
         for machine in cluster.machines.values():
             controller = machine.controller
@@ -46,7 +41,7 @@ class RestWatch(Watch):
         conf, state = self.scenario.corosync, node.controller_state()
         return conf is not None and conf.device_ms > 0 and state is not None and state.view != view
 
-    def _is_long_reached(self, cluster: SimulatedCluster, remote: SimulatedRemote) -> bool:
+    def _is_long_reached(self, cluster: Infrastructure, remote: SimulatedRemote) -> bool:
         return self.world.now - cluster.invariants.remotes.last_missed(remote.name) >= REST_MS
 
     def _check_node(self, dc: SimulatedMachine, node: SimulatedMachine, by: ControllerProcess | None) -> None:
@@ -71,7 +66,7 @@ class RestWatch(Watch):
             recorded.setdefault(name, []).append(entry)
             if entry.status == OperationStatus.PENDING:
                 self.fail(
-                    6,
+                    Invariant.EXACTLY_ONCE,
                     f"{dc.name} is idle, but its CIB has a pending {entry.operation} of {entry.resource} "
                     f"on {node.name}",
                 )
@@ -87,7 +82,7 @@ class RestWatch(Watch):
                 if not _is_recorded(result, recorded.get(record.resource, [])):
                     operation = result.operation
                     self.fail(
-                        6,
+                        Invariant.EXACTLY_ONCE,
                         f"{node.name} has the result {result.exit_code} ({result.status.name}) of {operation.action} "
                         f"{operation.resource} [{operation.interval_ms}], call {result.call_id}, but the CIB of "
                         f"{dc.name}, which has been idle for {REST_MS} ms, does not",
@@ -114,7 +109,8 @@ class RestWatch(Watch):
                 known.add((watching.action, watching.interval_ms))
             if missing := sorted(going_on - known):
                 self.fail(
-                    6, f"the CIB of {dc.name} has {missing} of {name} on {node.name}, whose executor does not run it"
+                    Invariant.EXACTLY_ONCE,
+                    f"the CIB of {dc.name} has {missing} of {name} on {node.name}, whose executor does not run it",
                 )
 
     def _rests(self, controller: ControllerProcess) -> bool:
