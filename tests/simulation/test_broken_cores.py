@@ -2,14 +2,14 @@
 
 import pytest
 
-from lab.simulator import biased, broken, forgetful, overhasty, unprepared
 from lab.simulator.replacing import NothingToReplace, replaced
 from lab.simulator.runner import run_seed
 from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_HABITS, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS
+from tests.simulation.broken_cores import agents_and_devices, arbiter, general, migration, watchdog
 
 pytestmark = pytest.mark.simulation
 
-CORES = broken.CORES | unprepared.CORES | overhasty.CORES | biased.CORES | forgetful.CORES
+CORES = general.CORES | agents_and_devices.CORES | watchdog.CORES | arbiter.CORES | migration.CORES
 
 CAUGHT_BY: dict[str, tuple[int, ...]] = {
     "no_quorum_check": (3, 4, 5),
@@ -49,21 +49,21 @@ def test_every_broken_core_has_its_seeds() -> None:
 
 def test_a_defect_that_strikes_nowhere_is_no_defect() -> None:
     """The code moves on; a broken core that replaces what is gone, or is called in another way, has to say so."""
-    with pytest.raises(NothingToReplace, match="no function gone"), replaced((broken, "gone", lambda: None)):
+    with pytest.raises(NothingToReplace, match="no function gone"), replaced((general, "gone", lambda: None)):
         pass
-    with pytest.raises(NothingToReplace, match="another way"), replaced((broken, "replaced", lambda: None)):
+    with pytest.raises(NothingToReplace, match="another way"), replaced((general, "replaced", lambda: None)):
         pass
 
 
 @pytest.mark.parametrize("name", CORES)
 def test_a_broken_core_is_caught_by_a_broken_promise(name: str) -> None:
-    rooms = (
-        (unprepared, FIRST_WITH_HABITS),
-        (overhasty, FIRST_WITH_WATCHDOGS),
-        (biased, FIRST_OF_TWO),
-        (forgetful, FIRST_WITH_ROUTINES),
+    modules = (
+        (agents_and_devices, FIRST_WITH_HABITS),
+        (watchdog, FIRST_WITH_WATCHDOGS),
+        (arbiter, FIRST_OF_TWO),
+        (migration, FIRST_WITH_ROUTINES),
     )
-    first = next((seed for room, seed in rooms if name in room.CORES), 0)
+    first = next((seed for module, seed in modules if name in module.CORES), 0)
     for seed in (*CAUGHT_BY[name], *(first + one for one in FURTHER)):
         with CORES[name]():
             result = run_seed(seed)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.simulator.mutations import first_seen, fresh_processes, read
+from tests.simulation.mutations import first_seen, fresh_processes, read
 
 ROOT = Path(__file__).parents[2]
 MUTATIONS = read(Path(__file__).with_name("mutations.toml"))

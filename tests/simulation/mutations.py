@@ -83,7 +83,7 @@ def fresh_processes(jobs: int) -> ProcessPoolExecutor:
 
 def main() -> int:
     """Search for seeds, and return 0 if every mutation is detected."""
-    parser = argparse.ArgumentParser(prog="python -m lab.simulator.mutations", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.simulation.mutations", description=__doc__)
     parser.add_argument("file", type=Path)
     parser.add_argument("--seeds", type=int, default=2000, help="maximum seeds per mutation (default: 2000)")
     parser.add_argument("--jobs", type=int, default=2, help="number of parallel processes (default: 2)")

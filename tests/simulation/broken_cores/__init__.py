@@ -1,0 +1,1 @@
+"""Cores with one deliberate defect each, which the simulator must detect."""
