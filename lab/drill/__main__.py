@@ -13,7 +13,7 @@ import msgspec
 from cib.errors import CibError
 from lab.drill.messaging import NothingToPlay
 from lab.drill.model import ClusterModel
-from lab.drill.seed import play_seed
+from lab.drill.runner import play_seed
 from manage.drill.random_messages import Answer, Model, Request, Unplayable
 
 IN_VAIN_MAX = 5

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from cib.values.scalars import interval_ms_or, leading_integer
 from lab.drill.observer import DrillObserver
+from lab.simulator.fence_devices import METADATA, Power
 from lab.simulator.machine import SimulatedMachine
-from lab.simulator.power import METADATA, Power
 from lrmd.messages import Operation
 from stonith.device import Device
 from stonith.host_mapping import in_static_list, static_names

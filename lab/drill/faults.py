@@ -14,8 +14,8 @@ from lab.drill.model import ClusterModel, configured_name
 from lab.drill.observer import DrillObserver
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Weather
-from lab.simulator.process import SimulatedProcess
-from lab.simulator.third_party import ARBITER, ROUTER
+from lab.simulator.nodes.process import SimulatedProcess
+from lab.simulator.tiebreakers import ARBITER, ROUTER
 from manage.common.durations import human_duration
 
 NOTICED_WITHIN_MS = 900_000

@@ -12,7 +12,7 @@ from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.timing import watchdog_timeout_ms
 from host.joining import initial_config
 from host.joining.messages import Interface
-from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.scenario import WATCHDOGS, Scenario
 from manage.drill.random_messages import Request
 

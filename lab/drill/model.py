@@ -15,8 +15,8 @@ from cib.values.attribute_names import base_name, promotion_score_name
 from cib.values.scalars import boolean_or, leading_integer, score_or
 from crmd.incidents.operation_timings import newest
 from crmd.recorded.fencer_adapter import devices_of
+from lab.drill.dependencies import Need, needs_of
 from lab.drill.messaging import NothingToPlay, scenario_of, unplayed_settings
-from lab.drill.needs import Need, needs_of
 from lrmd.messages import inner_name
 from manage.drill.evidence import operations_in_status
 from manage.drill.forecast import abbreviated_list

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-from lab.simulator.host import Host
-from lab.simulator.promises.resources import ResourceWatch, is_ordered, promotion_of
+from lab.simulator.checks.resources import ResourceWatch, is_ordered, promotion_of
+from lab.simulator.nodes.host import Host
 from lrmd.events import AgentExited, AgentNotRun
 from lrmd.messages import AgentTraits, OcfExit, Operation, OperationStatus
 

@@ -8,8 +8,8 @@ from cib.requests import Request
 from cib.settings import set_property
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, ClientReply, ClientRequest, Done, UpdateAttribute
 from crmd.peer_messages import Term
-from lab.simulator.controller import ControllerProcess
 from lab.simulator.machine import MachineCluster, SimulatedMachine
+from lab.simulator.nodes.controller import ControllerProcess
 from lab.simulator.observer import Observer
 from lab.simulator.scenario import MARK, MOVABLE, movable
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from cib.configuration import resources
 from cib.document import Document
 from cib.typed.status_view import node_states
-from lab.simulator.controller import ControllerProcess
-from lab.simulator.faults import Injector
+from lab.simulator.checks.invariant import Invariant
+from lab.simulator.delays import Tempo
+from lab.simulator.faults.injector import Injector
 from lab.simulator.idle_check import RestWatch
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.promises.broken import Invariant
+from lab.simulator.nodes.controller import ControllerProcess
 from lab.simulator.scenario import Scenario
-from lab.simulator.tempo import Tempo
 from lab.simulator.world import World
 
 REACHABILITY_MS = 100

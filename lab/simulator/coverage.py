@@ -9,7 +9,7 @@ from crmd.states import TABLE, FsaInput, FsaStep, StateMachine
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Delivered, Transmit
 from lab.simulator.machine import SimulatedMachine
-from lab.simulator.messaging import MessagingProcess
+from lab.simulator.nodes.native_messaging import MessagingProcess
 
 STEPS = tuple(
     f"{state.value} {happened.value}"

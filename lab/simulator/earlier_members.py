@@ -28,8 +28,8 @@ from crmd.peer_messages import (
     TryToReach,
 )
 from ipc.time_units import Milliseconds
+from lab.simulator.checks.fencing import FencingWatch
 from lab.simulator.machine import SimulatedMachine
-from lab.simulator.promises.fencing import FencingWatch
 from lab.simulator.replacing import replaced
 from lrmd.messages import ResourceTable
 from stonith.messages import ResetYourself

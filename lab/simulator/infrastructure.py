@@ -8,24 +8,24 @@ from cib.configuration import cluster_options, remote_nodes
 from cib.document import Document
 from crmd.events import Link
 from lab.simulator.agents import AgentFault
+from lab.simulator.checks.interruption import Instance
+from lab.simulator.checks.invariant import Invariant
+from lab.simulator.checks.resources import promotion_of
+from lab.simulator.checks.suite import Invariants
 from lab.simulator.clients import Administrators
+from lab.simulator.delays import Tempo
+from lab.simulator.fence_devices import Power
 from lab.simulator.hypervisor import Transfer
-from lab.simulator.invariants import Invariants
-from lab.simulator.links import SimulatedLink
 from lab.simulator.machine import SimulatedMachine
-from lab.simulator.messaging import MessagingProcess
 from lab.simulator.network import Network
+from lab.simulator.nodes.native_messaging import MessagingProcess
+from lab.simulator.nodes.process import SimulatedProcess
+from lab.simulator.nodes.remote_links import SimulatedLink
+from lab.simulator.nodes.remote_node import SimulatedRemote
+from lab.simulator.nodes.supervisor import SimulatedSupervisor
 from lab.simulator.observer import Observer
-from lab.simulator.power import Power
-from lab.simulator.process import SimulatedProcess
-from lab.simulator.promises.broken import Invariant
-from lab.simulator.promises.interruption import Instance
-from lab.simulator.promises.resources import promotion_of
-from lab.simulator.remote_machine import SimulatedRemote
 from lab.simulator.scenario import Scenario, configuration
-from lab.simulator.supervisor import SimulatedSupervisor
-from lab.simulator.tempo import Tempo
-from lab.simulator.third_party import ARBITER, ROUTER, ArbiterMachine, Router
+from lab.simulator.tiebreakers import ARBITER, ROUTER, ArbiterMachine, Router
 from lab.simulator.world import World
 from lrmd.messages import Operation
 

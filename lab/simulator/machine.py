@@ -7,14 +7,14 @@ from typing import Protocol
 from crmd.messages import ClusterState
 from heartbeat.supervision.events import StopNodeAsked
 from lab.simulator.agents import AgentServices, SimulatedResources
-from lab.simulator.controller import ControllerProcess, ControllerServices
-from lab.simulator.executor import ExecutorProcess
-from lab.simulator.host import Environment
 from lab.simulator.inspection import ProcessView
-from lab.simulator.process import SimulatedProcess, SimulatedSocket
-from lab.simulator.supervisor import SimulatedSupervisor, SupervisorHost
-from lab.simulator.third_party import ArbiterMachine, Router
-from lab.simulator.watchdog import SimulatedWatchdog
+from lab.simulator.nodes.controller import ControllerProcess, ControllerServices
+from lab.simulator.nodes.executor import ExecutorProcess
+from lab.simulator.nodes.host import Environment
+from lab.simulator.nodes.process import SimulatedProcess, SimulatedSocket
+from lab.simulator.nodes.supervisor import SimulatedSupervisor, SupervisorHost
+from lab.simulator.nodes.watchdog import SimulatedWatchdog
+from lab.simulator.tiebreakers import ArbiterMachine, Router
 from lrmd.events import ContainerDied
 
 RECONNECT_MS = 100

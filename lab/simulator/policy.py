@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from cib.patches.patch import Patch
 from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
-from lab.simulator.promises.broken import Invariant, Watch
+from lab.simulator.checks.invariant import Invariant, Watch
 from pengine.wire import ApplyPatch, LoadDocument, Outcome, Refused, WorkerRequest, decode_reply, encode_request
 from pengine.wire import Schedule as Question
 from pengine.worker import Worker

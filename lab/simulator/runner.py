@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from lab.simulator.checks.invariant import Invariant, InvariantBroken
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.combined import features
 from lab.simulator.combined.cluster import CombinedCluster, CombinedOnCorosync
 from lab.simulator.corosync.cluster import CorosyncCluster
-from lab.simulator.promises.broken import Invariant, InvariantBroken
+from lab.simulator.fault_storm import StormCluster
 from lab.simulator.scenario import COMBINED, MARK, SETTLE_MS, make
-from lab.simulator.storm import StormCluster
 from lab.simulator.world import World
 
 CHECK_EVERY_MS = 500

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.corosync_conf import CorosyncConf
 
 FAULTS_BEGIN_MS = 15_000
 FAULTS_END_MS = 110_000

@@ -19,14 +19,14 @@ from ipc.log.record import Note
 from ipc.supervision import ViewState
 from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.delays import steady
 from lab.simulator.disk import SimulatedRunDirectory
+from lab.simulator.fence_devices import Power
 from lab.simulator.inspection import ProcessView
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.observer import Observer
-from lab.simulator.played import MESSAGE_MS, PlayedMessaging
-from lab.simulator.power import Power
 from lab.simulator.scenario import Scenario
-from lab.simulator.tempo import steady
+from lab.simulator.scripted_messaging import MESSAGE_MS, PlayedMessaging
 from lab.simulator.world import World
 from lrmd.events import ViewChanged
 from lrmd.executor import Executor

@@ -1,7 +1,7 @@
 """A whole simulated cluster on Corosync with one service, whose faults a test injects by hand."""
 
 from lab.simulator.corosync.cluster import CorosyncCluster
-from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.scenario import WATCHDOGS, Scenario, names
 from lab.simulator.world import World
 

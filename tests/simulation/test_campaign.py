@@ -8,10 +8,10 @@ import pytest
 
 from lab.simulator import campaign
 from lab.simulator.combined import features
-from lab.simulator.hits import Hits
+from lab.simulator.fault_counter import Hits
+from lab.simulator.fault_storm import StormCluster
 from lab.simulator.runner import SeedResult
 from lab.simulator.scenario import COMBINED, OF_HISTORIES, Fault, make
-from lab.simulator.storm import StormCluster
 from lab.simulator.world import World
 
 pytestmark = pytest.mark.simulation

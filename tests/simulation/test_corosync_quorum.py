@@ -5,9 +5,9 @@ import pytest
 from heartbeat.config.corosync_conf import parse
 from heartbeat.corosync.events import GroupDelivered, RingChanged
 from heartbeat.corosync.messages import Process, RingId, Silent
-from lab.simulator.promises.broken import InvariantBroken
+from lab.simulator.checks.invariant import InvariantBroken
 from lab.simulator.scenario import MARK
-from lab.simulator.third_party import ARBITER
+from lab.simulator.tiebreakers import ARBITER
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
 from manage.drill.quorum import corosync_votes

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from ipc.time_units import Milliseconds
-from lab.simulator.promises.broken import InvariantBroken
-from lab.simulator.promises.fencing import CHAIN_MAX, KNOWN_MS, FencingWatch
+from lab.simulator.checks.fencing import CHAIN_MAX, KNOWN_MS, FencingWatch
+from lab.simulator.checks.invariant import InvariantBroken
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World
 

@@ -3,7 +3,7 @@
 import pytest
 
 from lab.simulator.__main__ import failures, fresh, run_many, summary, unreached
-from lab.simulator.promises.history import Read, Write, wrong_reads, wrong_writes
+from lab.simulator.checks.linearizability import Read, Write, wrong_reads, wrong_writes
 from lab.simulator.scenario import OF_HISTORIES
 from tests.seeds import FULL
 

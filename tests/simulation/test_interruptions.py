@@ -2,9 +2,9 @@
 
 import pytest
 
+from lab.simulator.checks.invariant import InvariantBroken
+from lab.simulator.checks.suite import Invariants
 from lab.simulator.combined.requests import Procedure, Requests
-from lab.simulator.invariants import Invariants
-from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.runner import run_seed
 from lab.simulator.scenario import COMBINED, Scenario, names
 from lab.simulator.world import World

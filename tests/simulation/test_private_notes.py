@@ -5,8 +5,8 @@ import pytest
 from crmd.dc.private_attribute_updates import PrivateChanges
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.messages import CleanupResource
-from lab.simulator.private_notes import private_notes
-from lab.simulator.promises.broken import InvariantBroken
+from lab.simulator.checks.invariant import InvariantBroken
+from lab.simulator.faults.private_attributes import private_notes
 from tests.unit.crmd.stack import three
 
 pytestmark = pytest.mark.simulation

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from heartbeat.events import DurableState
 from heartbeat.messages import Member, Quorum, View
 from heartbeat.packets import Accept, ViewId
-from lab.simulator.invariants import Invariants
-from lab.simulator.promises.broken import InvariantBroken
+from lab.simulator.checks.invariant import InvariantBroken
+from lab.simulator.checks.suite import Invariants
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World
 from lrmd.messages import AgentName, Execute, Operation, OrderStamp

@@ -20,7 +20,7 @@ from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from ipc.files.node_directories import CONFIG_VARIABLE
 from lab.drill.__main__ import answers
-from lab.drill.needs import needs_of
+from lab.drill.dependencies import needs_of
 from manage.backend import FileBackend
 from manage.common.failure import Failure
 from manage.configuration.working_copy import WorkingCopy

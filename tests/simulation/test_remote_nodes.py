@@ -11,8 +11,8 @@ from crmd.peer_messages import RemoteState
 from heartbeat.supervision.supervisor import HANG_MS
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
-from lab.simulator.links import SimulatedLink
 from lab.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
+from lab.simulator.nodes.remote_links import SimulatedLink
 from lab.simulator.scenario import GUEST, LAUNCHER, Scenario, connection, launcher, names, primitive
 from lab.simulator.stage import DEVICE, Stage
 from lab.simulator.world import World

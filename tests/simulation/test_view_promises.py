@@ -4,8 +4,8 @@ import pytest
 
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Heartbeat, Propose, view_id
-from lab.simulator.promises.broken import InvariantBroken
-from lab.simulator.promises.views import ViewWatch
+from lab.simulator.checks.invariant import InvariantBroken
+from lab.simulator.checks.views import ViewWatch
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World
 

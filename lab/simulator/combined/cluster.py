@@ -15,19 +15,19 @@ from cib.values.attribute_names import base_name
 from crmd.messages import ClientReply, Failed
 from heartbeat.corosync.events import RingNode
 from heartbeat.events import Reconfigured
+from lab.simulator.checks.invariant import Invariant
 from lab.simulator.combined import layout
 from lab.simulator.combined.fault_kinds import sequence_kinds
 from lab.simulator.combined.features import DENSE
 from lab.simulator.combined.instance_faults import InstanceFaults
 from lab.simulator.combined.requests import Procedure, Requests
 from lab.simulator.combined.sequences import Sequences
-from lab.simulator.controller import ControllerProcess
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync.messaging import GroupProcess
+from lab.simulator.fault_storm import StormCluster
 from lab.simulator.machine import SimulatedMachine
-from lab.simulator.promises.broken import Invariant
+from lab.simulator.nodes.controller import ControllerProcess
 from lab.simulator.scenario import FAULTS_BEGIN_MS, REMOTES, SETTLE_MS, Scenario
-from lab.simulator.storm import StormCluster
 from lab.simulator.world import World
 from lrmd.messages import inner_name
 

@@ -1,4 +1,4 @@
-"""Faults of clone instances, containers and their hosts. Each kind is a method, as in `faults.Injector`."""
+"""Faults of clone instances, containers and their hosts. Each kind is a method, as in `Injector`."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from cib.document import Document
 from lab.simulator import bundles
 from lab.simulator.bundles import BUNDLED, CLONED
-from lab.simulator.promises.resources import promotion_of
+from lab.simulator.checks.resources import promotion_of
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, Scenario, connection, document, movable, primitive
 from lrmd.messages import outer_name
 

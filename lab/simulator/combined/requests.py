@@ -18,14 +18,14 @@ from cib.values.attribute_names import promotion_score_name
 from crmd.messages import CleanupResource, Fence
 from lab.simulator import bundles
 from lab.simulator.bundles import BUNDLED, CLONED
+from lab.simulator.checks.interruption import Instance
+from lab.simulator.checks.invariant import Invariant
+from lab.simulator.checks.resources import promotion_of
 from lab.simulator.combined import layout
 from lab.simulator.combined.layout import BUNDLE, CLONE, GROUP, MIGRANT, RENAMED
-from lab.simulator.promises.broken import Invariant
-from lab.simulator.promises.interruption import Instance
-from lab.simulator.promises.resources import promotion_of
+from lab.simulator.delays import Tempo
+from lab.simulator.fault_storm import StormCluster
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, movable
-from lab.simulator.storm import StormCluster
-from lab.simulator.tempo import Tempo
 from lrmd.messages import inner_name
 
 Step = Callable[[], object]

@@ -6,14 +6,14 @@ import random
 from dataclasses import replace
 
 from heartbeat.corosync.events import CorosyncPaused
+from lab.simulator.checks.corosync_contract import GroupWatch
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.messaging import CorosyncProcess, GroupProcess
 from lab.simulator.corosync.totem import Totem
-from lab.simulator.faults import Injector
+from lab.simulator.faults.injector import Injector
 from lab.simulator.machine import SimulatedMachine
-from lab.simulator.promises.group import GroupWatch
 from lab.simulator.scenario import Scenario
-from lab.simulator.third_party import ARBITER
+from lab.simulator.tiebreakers import ARBITER
 from lab.simulator.world import World
 
 

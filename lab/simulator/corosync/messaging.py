@@ -21,15 +21,15 @@ from heartbeat.events import Paused
 from heartbeat.messages import ClusterSettings
 from heartbeat.packets import LastWord
 from ipc.time_units import Milliseconds
-from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.checks.corosync_contract import GroupWatch
+from lab.simulator.checks.invariant import Invariant
 from lab.simulator.corosync.group import GroupEvent, Handle
 from lab.simulator.corosync.totem import SAME_PID, Totem
-from lab.simulator.last_words import LastWords
-from lab.simulator.layer import LayerProcess
+from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.machine import MachineCluster, SimulatedMachine
-from lab.simulator.process import SimulatedProcess
-from lab.simulator.promises.broken import Invariant
-from lab.simulator.promises.group import GroupWatch
+from lab.simulator.nodes.crash_announcer import LastWords
+from lab.simulator.nodes.messaging_base import LayerProcess
+from lab.simulator.nodes.process import SimulatedProcess
 
 
 class RingCluster(MachineCluster, Protocol):

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from heartbeat.corosync.events import QuorumSaid
 from heartbeat.corosync.quorum_settings import tie_breakers
-from lab.simulator.corosync.conf import CorosyncConf
 from lab.simulator.corosync.ring import Corosync, Ring
+from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.network import Network
-from lab.simulator.third_party import ARBITER
+from lab.simulator.tiebreakers import ARBITER
 from lab.simulator.world import World
 
 

@@ -9,9 +9,9 @@ may have delivered more or fewer.
 from __future__ import annotations
 
 from heartbeat.corosync.messages import Process, RingId
-from lab.simulator.corosync.conf import CorosyncConf
 from lab.simulator.corosync.ring import Corosync, CorosyncHost, Ring
 from lab.simulator.corosync.ring_quorum import QuorumDevice, count
+from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.network import Network
 from lab.simulator.world import World
 

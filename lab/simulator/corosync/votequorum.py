@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from heartbeat.corosync.events import QuorumSaid
 from heartbeat.corosync.messages import RingId
-from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.world import World
 
 LAG_MS = (0, 30)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 import sys
 
+from lab.simulator.checks.invariant import InvariantBroken
 from lab.simulator.incidents.cluster import run_seed
 from lab.simulator.incidents.oracle import ERRORS, Tally
-from lab.simulator.promises.broken import InvariantBroken
 
 ROUNDS = 8
 

@@ -14,10 +14,10 @@ from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, CleanupResource, ClientRequest, Fence, UpdateAttribute
 from lab.simulator.agents import AgentFault
 from lab.simulator.bundles import BUNDLED, PROMOTABLE
+from lab.simulator.checks.resources import promotion_of
 from lab.simulator.combined import layout
 from lab.simulator.combined.cluster import CombinedCluster
 from lab.simulator.incidents.services import CHECK, CHECKED, service_of
-from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE
 from lrmd.messages import inner_name
 

@@ -13,7 +13,7 @@ from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
 from crmd.incidents.records import Incident, merged
 from crmd.incidents.storage import NodeIncidents
 from lab.simulator.cluster import SimulatedCluster
-from lab.simulator.controller import ControllerProcess
+from lab.simulator.nodes.controller import ControllerProcess
 from lab.simulator.observer import Observer
 from lab.simulator.world import BOOT_OFFSET_MS
 from pengine import wire

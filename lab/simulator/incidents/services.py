@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from lab.simulator.bundles import BUNDLED, CLONED
+from lab.simulator.checks.resources import promotion_of
 from lab.simulator.combined.layout import BUNDLE, CLONE, GROUP
-from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import LAUNCHER, MOVABLE
 from lrmd.messages import inner_name
 

@@ -1,0 +1,1 @@
+"""The faults and administrative actions that the simulator injects into a cluster."""

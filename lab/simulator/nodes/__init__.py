@@ -1,0 +1,1 @@
+"""Simulated machines, resource agents, and the processes that run the daemons' real cores."""

@@ -1,0 +1,151 @@
+"""Simulates the I/O of the heartbeat daemon around the real core of the native protocol."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from heartbeat.events import (
+    AddressAnswered,
+    AskArbiter,
+    DatagramReceived,
+    Effect,
+    Event,
+    Paused,
+    SendDatagram,
+)
+from heartbeat.messages import ClusterSettings, ViewInstalled, ViewLost
+from heartbeat.node import HeartbeatNode
+from heartbeat.packets import Heartbeat, LastWord, Packet
+from heartbeat.supervision.events import (
+    ToController,
+)
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
+from heartbeat.timing import Timing
+from ipc.time_units import Milliseconds
+from lab.simulator.checks.views import ViewWatch
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.crash_announcer import LastWords
+from lab.simulator.nodes.messaging_base import LayerProcess
+from lab.simulator.tiebreakers import ARBITER, PING_MS
+
+
+class MessagingProcess(LayerProcess[HeartbeatNode]):
+    """A simulated heartbeat process that uses the native protocol."""
+
+    def __init__(self, machine: SimulatedMachine) -> None:
+        scenario = machine.cluster.scenario
+        timing = Timing(
+            keepalive_ms=scenario.keepalive_ms,
+            warntime_ms=scenario.warntime_ms,
+            deadtime_ms=scenario.deadtime_ms,
+            initdead_ms=scenario.initdead_ms,
+        )
+        settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
+        third = scenario.third_party
+        ties = Tiebreakers(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)
+        nodes = tuple(machine.cluster.machines)
+        core = HeartbeatNode(machine.name, nodes, timing, settings, machine.disk.heartbeat, ties=ties)
+        super().__init__(machine, core)
+        self._watch = ViewWatch(machine.world, scenario, machine.name)
+        self._worth: object = None
+
+    def _begin(self) -> None:
+        super()._begin()
+        if self.machine.cluster.scenario.third_party == "ping":
+            self._ping()
+
+    def _ping(self) -> None:
+        def answered(asked_at: Milliseconds) -> None:
+            self.post(AddressAnswered(asked_at))
+
+        self.machine.cluster.router.ping(self.machine.name, answered)
+        self.later(PING_MS, self._ping)
+
+    def die(self, reason: str) -> None:
+        """End the process. After a crash, start the crash announcements if the peers support them."""
+        if self.alive and not self._left and self._life is not None and self.core.last_words_understood:
+            LastWords(self.machine, self._life, self._to_all)
+        super().die(reason)
+
+    def paused_for(self, duration_ms: int) -> None:
+        """Notify the core of a long pause before any queued event, as the daemon does."""
+        self._watch.resumed()
+        if duration_ms > self.machine.cluster.scenario.deadtime_ms:
+            self.dispatch(Paused(Milliseconds(duration_ms)))
+
+    def dispatch(self, event: object) -> None:
+        """Pass an event to the core and perform its effects."""
+        for effect in self.core.handle(_event(event), self.world.now):
+            self._perform(effect)
+            if not self.alive:
+                return
+        self._note_life()
+        if self.core.quorum != self._worth:
+            self._worth = self.core.quorum
+            if self.core.me is not None:
+                self.machine.cluster.invariants.membership.judged(self.core.me, self.core.quorum)
+            others = map(_messaging, self.machine.cluster.machines.values())
+            running = [process.core for process in others if process is not None and not process.stalled]
+            self.machine.cluster.invariants.pair.judged(running)
+
+    def _perform(self, effect: Effect) -> None:
+        match effect:
+            case SendDatagram():
+                self._send(effect)
+            case ToController():
+                if isinstance(effect.message, ViewInstalled):
+                    self.machine.cluster.invariants.membership.agreed(self.machine.name, effect.message.view)
+                    self.machine.cluster.invariants.membership.installed(self.machine.name, effect.message.view)
+                    self._watch.holds(effect.message.view)
+                elif isinstance(effect.message, ViewLost):
+                    self._watch.holds(None)
+                self._perform_common(effect)
+            case AskArbiter(question):
+                cluster, name = self.machine.cluster, self.machine.name
+                cluster.network.datagram(name, ARBITER, lambda: cluster.arbiter.asked(name, question))
+            case _:
+                self._perform_common(effect)
+
+    # -- datagrams -------------------------------------------------------------------------------------------------
+
+    def _send(self, effect: SendDatagram) -> None:
+        packet = effect.packet
+        cluster = self.machine.cluster
+        cluster.invariants.membership.sent(self.machine.name, self.pid, packet, self.machine.disk.heartbeat)
+        self._watch.sent(packet)
+        if isinstance(packet, Heartbeat) and packet.is_goodbye:
+            # After this announcement, the peers may start this node's resources.
+            cluster.invariants.resources.left(packet.sender, self.machine.resources.active)
+        self._to_all(packet, effect.to)
+
+    def _to_all(self, packet: Packet, to: tuple[str, ...] = ()) -> None:
+        cluster, kind = self.machine.cluster, type(packet).__name__
+        for name, machine in cluster.machines.items():
+            if name != self.machine.name and (not to or name in to):
+                cluster.network.datagram(self.machine.name, name, partial(_hand_over, machine, packet), kind)
+
+    def datagram(self, packet: Packet) -> None:
+        """Receive a datagram from the network."""
+        self.later(0, lambda: self._datagram(packet))
+
+    def _datagram(self, packet: Packet) -> None:
+        if not isinstance(packet, LastWord):
+            self._dial(packet.sender)
+        self._watch.received(packet)
+        self.dispatch(DatagramReceived(packet, "eth0"))
+
+
+def _event(event: object) -> Event:
+    assert isinstance(event, Event)
+    return event
+
+
+def _hand_over(machine: SimulatedMachine, packet: Packet) -> None:
+    messaging = _messaging(machine)
+    if messaging is not None:
+        messaging.datagram(packet)
+
+
+def _messaging(machine: SimulatedMachine) -> MessagingProcess | None:
+    assert machine.messaging is None or isinstance(machine.messaging, MessagingProcess)
+    return machine.messaging
