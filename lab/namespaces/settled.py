@@ -22,7 +22,10 @@ POLL_S = 0.2
 QUIET_S = 2.5
 """How long the daemons are watched to detect a crash loop."""
 
-ALARMS = re.compile(r"Traceback|AssertionError|critical: .*(defect|mistake)|ended: exit code (?!0\b)")
+ALARMS = re.compile(
+    r"Traceback|AssertionError|\[(defect|client\.defect|shell\.mistake)\]|exit code (?!0\b).*\[process\.died process="
+)
+"""Matches log lines that report an internal error, or a supervised daemon that exited with a non-zero status."""
 
 
 @dataclass(frozen=True, slots=True)
