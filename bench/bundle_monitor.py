@@ -67,14 +67,14 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or containers.missing():
-        say(f"left out: {reason}")
+        say(f"skipped: {reason}")
         return 0
     say(f"{machine()}\n{options.monitors} monitors")
     with peer_remoted(options.peer_remoted) as daemon:
         reason = daemon if isinstance(daemon, str) else ""
         image = _image(None if reason else Path(daemon))
     if options.only != "ours":
-        say(f"left out: Pacemaker and Corosync: {reason}" if reason else versions())
+        say(f"skipped: Pacemaker and Corosync: {reason}" if reason else versions())
     ours = peer = Figures([], [])
     try:
         if options.only != "peer":

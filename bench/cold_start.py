@@ -40,7 +40,7 @@ def main() -> int:
     try:
         found["Pacekeeper"] = _repeat(_ours, options.runs)
         if reason:
-            say(f"left out: Pacemaker and Corosync: {reason}")
+            say(f"skipped: Pacemaker and Corosync: {reason}")
         else:
             found["Pacemaker, dc-deadtime 1s"] = _repeat(_peer_with_short_wait, options.runs)
             found["Pacemaker, default settings"] = _repeat(_peer, min(options.runs, 3))

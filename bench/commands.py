@@ -59,7 +59,7 @@ def main() -> int:
     say(machine())
     absent = missing()
     if absent:
-        say(f"left out: Debian's tools: {absent}")
+        say(f"skipped: Debian's tools: {absent}")
     rows: list[tuple[str, ...]] = [
         ("ms for one call", "CPU: ours", "Debian's", "ours / Debian's", "elapsed: ours", "Debian's")
     ]
@@ -67,7 +67,7 @@ def main() -> int:
         _on_a_file(options.batches, not absent, rows)
         reason = available()
         if reason:
-            say(f"left out: tools on a running node: {reason}")
+            say(f"skipped: tools on a running node: {reason}")
         else:
             _on_a_node(options.batches, not absent, rows)
     except KeyboardInterrupt:

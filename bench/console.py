@@ -57,7 +57,7 @@ SIZES = ((2, 3), (8, 300), (16, 1000))
 """The (nodes, primitives) sizes. A cloned primitive counts once."""
 _HOST = "127.0.0.1:7630"
 NOW = 1_700_000_000
-_COLUMNS = ("first page", "reading", "told", "status", "now", "again", "list")
+_COLUMNS = ("first page", "reading", "event", "status", "overview", "again", "list")
 
 
 def main() -> int:

@@ -42,7 +42,7 @@ def main() -> int:
     say(
         f"{options.nodes} nodes, {options.primitives} primitives: {len(losses)} losses that interrupt "
         f"{sum(len(each['fates']) for each in losses)} services, in {took:.1f} s "
-        f"({used.ru_utime + used.ru_stime:.1f} s of the processor, {used.ru_maxrss >> 10} MiB)"
+        f"({used.ru_utime + used.ru_stime:.1f} s of CPU, {used.ru_maxrss >> 10} MiB)"
     )
     return 0
 

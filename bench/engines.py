@@ -66,7 +66,7 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or missing():
-        say(f"left out: {reason}")
+        say(f"skipped: {reason}")
         return 0
     say(f"{machine()}; {versions()}")
     found: dict[str, Measured] = {}

@@ -69,7 +69,7 @@ def main() -> int:
                 continue
             reason = _missing(key, provider)
             if reason:
-                say(f"left out: {title}: {reason}")
+                say(f"skipped: {title}: {reason}")
                 continue
             moves[title] = measure(make, provider, options.runs)
     except KeyboardInterrupt:

@@ -51,7 +51,7 @@ def main() -> int:
             if options.only not in (None, key):
                 continue
             if key == "peer" and (reason := missing()):
-                say(f"left out: {title}: {reason}")
+                say(f"skipped: {title}: {reason}")
                 continue
             fencings[title] = measure(make, options.runs)
     except KeyboardInterrupt:

@@ -50,12 +50,12 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"left out: {reason}")
+        say(f"skipped: {reason}")
         return 0
     say(machine())
     contestants: list[type[Ours] | type[Peer]] = [Ours]
     if reason := "--alone was given" if options.alone else missing():
-        say(f"left out: Pacemaker and Corosync: {reason}")
+        say(f"skipped: Pacemaker and Corosync: {reason}")
     else:
         contestants.append(Peer)
         say(versions())

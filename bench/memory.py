@@ -43,7 +43,7 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"left out: {reason}")
+        say(f"skipped: {reason}")
         return 0
     say(machine())
     absent = missing()
@@ -51,7 +51,7 @@ def main() -> int:
     try:
         contestants: list[tuple[str, type[Ours] | type[Peer]]] = [("Pacekeeper", Ours)]
         if absent:
-            say(f"left out: Pacemaker and Corosync: {absent}")
+            say(f"skipped: Pacemaker and Corosync: {absent}")
         else:
             contestants.append(("Pacemaker and Corosync", Peer))
         for title, make in contestants:

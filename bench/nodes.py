@@ -62,11 +62,11 @@ def main() -> int:
         return 0
     clean_up_on_sigterm()
     if reason := available():
-        say(f"left out: {reason}")
+        say(f"skipped: {reason}")
         return 0
     say(machine())
     reason = "--alone was given" if options.alone else missing()
-    say(f"left out: Corosync: {reason}" if reason else versions())
+    say(f"skipped: Corosync: {reason}" if reason else versions())
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for count in (int(text) for text in options.nodes.split(",")):

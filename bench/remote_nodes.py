@@ -200,7 +200,7 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"left out: {reason}")
+        say(f"skipped: {reason}")
         return 0
     say(f"{machine()}\n{options.services} services on {options.remotes} remote nodes, {len(MEMBERS)} members")
     runs: dict[str, list[Run]] = {"ours": [], "peer": [], "light": []}
@@ -209,7 +209,7 @@ def main() -> int:
     try:
         with peer_remoted(options.peer_remoted) if "peer" in wanted else nullcontext("") as daemon:
             if daemon:
-                say(f"left out: Pacemaker and Corosync: {daemon}" if isinstance(daemon, str) else versions())
+                say(f"skipped: Pacemaker and Corosync: {daemon}" if isinstance(daemon, str) else versions())
             for side in wanted * options.runs:
                 if side != "peer" or isinstance(daemon, Path):
                     runs[side].append(_run(side, options, Path(daemon)))

@@ -61,7 +61,7 @@ def main() -> int:
     clean_up_on_sigterm()
     say(machine())
     if reason := missing():
-        say(f"left out: crm_simulate: {reason}")
+        say(f"skipped: crm_simulate: {reason}")
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory)
         if not reason:

@@ -42,7 +42,7 @@ def main() -> int:
     if shutil.which("crm", path=TOOLS):
         shells.append(f"{TOOLS}/crm")
     else:
-        say(f"left out: crmsh is not in {TOOLS} (Debian: crmsh)")
+        say(f"skipped: crmsh is not in {TOOLS} (Debian: crmsh)")
     say(machine())
     rows: list[tuple[str, ...]] = [("ms for one call", "CPU: ours", "crmsh", "ours / crmsh", "elapsed: ours", "crmsh")]
     with tempfile.TemporaryDirectory() as name:

@@ -69,7 +69,7 @@ def main() -> int:
     say(machine())
     program = shutil.which("keepalived")
     if program is None:
-        say("left out: keepalived is not found (Debian: keepalived)")
+        say("skipped: keepalived is not found (Debian: keepalived)")
     try:
         say(calm(program, options.calm, options.burners) if options.calm else compare(program, options.runs))
     except KeyboardInterrupt:

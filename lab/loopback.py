@@ -37,7 +37,7 @@ auto_failback on
 
 HTTPD = """\
 #!/bin/sh
-# The example's web server on a loopback address of its own.
+# The example's web server on its own loopback address.
 export HTTPD_ENGINE=python HTTPD_LISTEN={listen} HTTPD_DOCUMENT_ROOT={root} HTTPD_PIDFILE={pid}
 exec {script} "$@"
 """

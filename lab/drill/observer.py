@@ -180,7 +180,7 @@ class DrillObserver(Observer):
             if self.is_busy
             else "if it takes slightly longer than last time"
             if took_ms < timeout_ms
-            else "always"
+            else "every time"
         )
         then = {"stop": "; a failed stop causes the node to be fenced" * self.scenario.fencing}.get(task, "")
         ended = f"{what} times out after {_time(timeout_ms)}"

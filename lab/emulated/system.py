@@ -37,12 +37,12 @@ mkdir -p /new/lab; share lab cache=none /new/lab
 mount -t tmpfs tmpfs /new/tmp; mount -t tmpfs -o mode=755 tmpfs /new/run
 cp /bin/busybox /orders /new/run
 hostname "$name"; ip link set lo up; ip address add "$address" dev eth0; ip link set eth0 up
-if [ ! -e /own/used ]; then  # of this machine's identity and of what it starts, a new one has nothing
+if [ ! -e /own/used ]; then  # first boot: remove the identity and enabled services of the host
     (cd /new; rm -rf .dockerenv usr/sbin/policy-rc.d etc/systemd/system/* etc/rc?.d/S* etc/ha.d var/lib/pacekeeper)
     cp -a /own/first/. /new; touch /own/used; sync
 fi
 for directory in proc sys dev; do mount --bind /$directory /new/$directory; done
-chroot /new /run/busybox sh -c '/run/busybox sh /run/orders &'  # it is inside before /new moves
+chroot /new /run/busybox sh -c '/run/busybox sh /run/orders &'  # enter /new before switch_root moves it
 exec switch_root /new $program
 """
 _ORDERS = """\

@@ -30,7 +30,7 @@ _BOOT = """\
 set -e
 exec 3<&0 4>&1 </dev/null >&2
 for group in $GROUPS; do echo $$ >"$group/cgroup.procs"; done
-(   # ends with the lab that made the node
+(   # kill the node when its lab exits
     exec 4>&-
     read -r word <&3 || :
     read -r _ _ _ parent _ </proc/self/stat
@@ -58,7 +58,7 @@ for d in run tmp dev sys/fs/cgroup; do mount -t tmpfs tmpfs "$R/$d"; done
 chmod 755 "$R/dev"  # in a sticky directory not even root can redirect into a device that somebody else owns
 cat /proc/sys/kernel/random/uuid >"$R/run/boot_id"; mount --bind "$R/run/boot_id" "$R/proc/sys/kernel/random/boot_id"
 for d in "$PYTHON" "$VENV"; do [ -d "$R$d/bin" ] || { mkdir -p "$R$d"; mount --bind -o ro "$d" "$R$d"; }; done
-for d in "$CHECKOUT" "$LAB"; do [ -d "$R$d" ] || mkdir -p "$R$d"; mount --bind "$d" "$R$d"; done  # they may lie in /tmp
+for d in "$CHECKOUT" "$LAB"; do [ -d "$R$d" ] || mkdir -p "$R$d"; mount --bind "$d" "$R$d"; done  # they may be in /tmp
 for d in null zero full random urandom tty; do touch "$R/dev/$d"; mount --bind "/dev/$d" "$R/dev/$d"; done
 mkdir "$R/dev/pts" "$R/dev/shm" "$R/sys/fs/cgroup/systemd" "$R/sys/fs/cgroup/unified"
 mount -t devpts devpts "$R/dev/pts" -o newinstance,ptmxmode=0666; ln -s pts/ptmx "$R/dev/ptmx"
@@ -69,7 +69,7 @@ mount --bind "$OWN/../units" "$R/etc/systemd/system"
 : >"$R/etc/machine-id"; hostname "$NAME"
 echo ready >&4; exec 4>&-
 cd "$R"; mkdir -p old; pivot_root . old; umount -l /old
-until grep -q up /sys/class/net/eth0/operstate 2>/dev/null; do sleep 0.01; done  # the cable comes now
+until grep -q up /sys/class/net/eth0/operstate 2>/dev/null; do sleep 0.01; done  # wait for the network
 exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --system --unit=multi-user.target
 '
 """
