@@ -49,9 +49,12 @@ def test_every_broken_core_has_its_seeds() -> None:
 
 def test_a_defect_that_strikes_nowhere_is_no_defect() -> None:
     """The code moves on; a broken core that replaces what is gone, or is called in another way, has to say so."""
-    with pytest.raises(NothingToReplace, match="no function gone"), replaced((general, "gone", lambda: None)):
+    with (
+        pytest.raises(NothingToReplace, match="does not define the function gone"),
+        replaced((general, "gone", lambda: None)),
+    ):
         pass
-    with pytest.raises(NothingToReplace, match="another way"), replaced((general, "replaced", lambda: None)):
+    with pytest.raises(NothingToReplace, match="different signature"), replaced((general, "replaced", lambda: None)):
         pass
 
 
@@ -69,7 +72,7 @@ def test_a_broken_core_is_caught_by_a_broken_promise(name: str) -> None:
             result = run_seed(seed)
         if result.promise:
             return
-    pytest.fail(f"{name} kept all promises in the seeds {CAUGHT_BY[name]} and {FURTHER}")
+    pytest.fail(f"{name} violated no invariant in the seeds {CAUGHT_BY[name]} and {FURTHER}")
 
 
 @pytest.mark.parametrize("seed", sorted({seeds[0] for seeds in CAUGHT_BY.values()}))

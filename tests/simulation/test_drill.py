@@ -172,7 +172,10 @@ def test_machines_that_only_run_services_end_as_foretold(remotes, fencing):
 
 @pytest.mark.parametrize(
     ("strategy", "level", "reason"),
-    [("default", "risk", "n2 has too little memory: 6 would be needed, of 4"), ("balanced", "wrong", "no room")],
+    [
+        ("default", "risk", "n2 would have too little memory: 6 required, 4 available"),
+        ("balanced", "wrong", "capacity"),
+    ],
 )
 def test_too_little_room_is_told_whether_or_not_it_is_heeded(strategy, level, reason):
     resources = (dummy(name, meta=values("utilization", name, memory=3)) for name in "ab")
@@ -187,8 +190,8 @@ def test_too_little_room_is_told_whether_or_not_it_is_heeded(strategy, level, re
 @pytest.mark.parametrize(
     ("score", "data", "then", "replica"),
     [
-        ("100", "STREAMING|SYNC", "db to n2", "in step"),
-        ("100", "STREAMING|ASYNC", "db to n2", "NOT in step"),
+        ("100", "STREAMING|SYNC", "db to n2", "in sync"),
+        ("100", "STREAMING|ASYNC", "db to n2", "NOT in sync"),
         ("-INFINITY", "DISCONNECT", "db down", ""),
     ],
 )
@@ -203,7 +206,7 @@ def test_a_replica_is_judged_by_what_its_agent_has_noted(score, data, then, repl
     losses = forecast_of(Document.from_bytes(document.to_bytes()))
     cells = text.cells(losses["n1"], NOW)
     assert (cells[2], cells[5], text.describe_outcome(losses["n2"])) == (then, replica, "nothing moves")
-    assert ("catch up" in losses["n1"].mends[0]) == (replica != "in step")
+    assert ("catch up" in losses["n1"].mends[0]) == (replica != "in sync")
     assert replica or text.reasons(losses["n1"]) == [
         "db: no remaining instance has a positive promotion score (n2: DISCONNECT)"
     ]
@@ -244,12 +247,12 @@ def test_a_device_that_failed_is_not_well(pair):
 @pytest.mark.parametrize(
     ("policy", "stonith", "second", "level", "then", "reason"),
     [
-        ("stop", True, (), "wrong", "a down", "no part of the cluster has quorum"),
-        ("freeze", True, (), "risk", "not certain", "no part of the cluster has quorum"),
-        ("ignore", True, (), "wrong", "not certain", "have each other fenced"),
-        ("ignore", False, (), "wrong", "not certain", "on both sides"),
-        ("stop", True, ("n2",), "risk", "a to n", "n3 is heard on no other link"),
-        ("freeze", False, ("n2",), "wrong", "a to n", "on both sides"),
+        ("stop", True, (), "wrong", "a down", "no partition would have quorum"),
+        ("freeze", True, (), "risk", "unpredictable", "no partition would have quorum"),
+        ("ignore", True, (), "wrong", "unpredictable", "would fence each other"),
+        ("ignore", False, (), "wrong", "unpredictable", "in both partitions"),
+        ("stop", True, ("n2",), "risk", "a to n", "n3 cannot be reached on any other link"),
+        ("freeze", False, ("n2",), "wrong", "a to n", "in both partitions"),
     ],
 )
 def test_a_split_of_three(policy, stonith, second, level, then, reason):
@@ -261,7 +264,7 @@ def test_a_split_of_three(policy, stonith, second, level, then, reason):
         then,
         True,
     )
-    assert "is not heard on eth1" in loss.mends[0]
+    assert "cannot be reached on eth1" in loss.mends[0]
 
 
 @LONG
@@ -277,7 +280,7 @@ def test_a_split_of_two_without_fencing_needs_an_arbiter(arbiter, level):
     losses = forecast_of(document, messaging=hearing(("bcast eth0", ("n2",)), ("ping gw", ())), arbiter=arbiter)
     assert losses["link eth0"].level == level
     assert [each.level for each in losses.values() if each.kind == "arbiter"] == ["risk"] * bool(arbiter)
-    assert ("reaches no address of ping" in " ".join(losses["n2"].remarks)) == (not arbiter)
+    assert ("cannot reach any ping node" in " ".join(losses["n2"].remarks)) == (not arbiter)
 
 
 @pytest.mark.parametrize(
@@ -297,14 +300,16 @@ def test_on_corosync_votes_are_counted_as_its_file_says(quorum, survived):
     losses = forecast_of(document, votes=votes, messaging=links, arbiter="qnetd" * bool(votes.device))
     assert [name for name in TRIO[:2] if not losses[name].down] == survived
     assert losses["link ring0"].level == ("risk" if survived else "wrong")
-    assert not votes.device or losses["arbiter qnetd"].remarks == ("until it is back, the loss of a node ends quorum",)
+    assert not votes.device or losses["arbiter qnetd"].remarks == (
+        "while the quorum device is down, a node failure causes loss of quorum",
+    )
 
 
 def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
     known = {"messaging": hearing(("ring0 10.0.0.1", ("n2",))), "arbiter": "third", "is_arbiter_silent": True}
     own, on_corosync = forecast_of(pair, **known), forecast_of(pair, votes=Votes(two_node=False, device=1), **known)
     assert (own["arbiter third"].level, own["n1"].down) == ("risk", [])
-    assert own["link ring0"].remarks == ("the nodes lose each other, and one has the other fenced",)
+    assert own["link ring0"].remarks == ("the cluster would be partitioned, and one node would fence the other",)
     assert (on_corosync["n1"].down, on_corosync["n1"].mends) == (
         ["a", "b"],
         ("Check that the arbiter third is running and reachable",),
@@ -314,7 +319,7 @@ def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
 def test_whom_a_quorum_device_chooses_of_three_is_not_foretold():
     document, links = document_of(staged(dummy("a"))), hearing(("ring0 10.0.0.1", ("n2", "n3")))
     loss = forecast_of(document, messaging=links, arbiter="third", votes=Votes(two_node=False, device=2))["link ring0"]
-    assert (text.describe_outcome(loss), loss.fenced) == ("not certain", ())
+    assert (text.describe_outcome(loss), loss.fenced) == ("unpredictable", ())
 
 
 @pytest.mark.parametrize(("answers", "level"), [(True, "well"), (False, "risk")])

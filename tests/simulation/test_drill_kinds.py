@@ -29,13 +29,13 @@ def test_a_replica_that_changes_hosts_does_not_inherit_the_evidence_of_its_name(
     in_sync = set_transient_attribute("base-1", "db-data-status", "STREAMING|SYNC")
     by_score, verified = ready(), ready(in_sync)
     assert (by_score.objections, len(by_score.unverified), text.cells(by_score.loss, NOW)[5]) == ((), 1, "unknown")
-    assert (verified.unverified, "replicas are in step (db)" in verified.assured) == ((), True)
+    assert (verified.unverified, "replicas are in sync (db)" in verified.assured) == ((), True)
 
     site.replace("constraints", location(standby, "-INFINITY") + location(spare, "1"))
     site.run(2000)
     empty = ready(in_sync)
     assert f"promoted on base-0 (host {spare}) without evidence" in str(empty.unverified)
-    assert "in step" not in str(empty.assured)
+    assert "in sync" not in str(empty.assured)
     assert "Name the host" in unsupported(document_of(site), "move", "base-0", "a")
 
 

@@ -68,7 +68,7 @@ def test_a_second_reset_of_a_node_that_is_off_since_the_first_breaks_it() -> Non
     history = History()
     history.reset(history.n3)
     history.wait(KNOWN_MS)
-    with pytest.raises(InvariantBroken, match="fenced again"):
+    with pytest.raises(InvariantBroken, match="fences n3 again"):
         history.watch.begins(history.n2, history.n3)
 
 
@@ -122,7 +122,7 @@ def test_a_second_reset_is_right_where_the_executor_died_before_the_answer() -> 
     history.watch.begins(history.n1, history.n3)
     history.watch.ended(history.n1, history.n3, ok=True)
     history.wait(KNOWN_MS)
-    with pytest.raises(InvariantBroken, match="fenced again"):
+    with pytest.raises(InvariantBroken, match="fences n3 again"):
         history.watch.begins(history.n1, history.n3)
 
 
@@ -148,7 +148,7 @@ def test_a_fencing_beside_that_of_another_member_breaks_it_once_the_dc_could_kno
     history.watch.begins(history.n2, history.n3)
     history.watch.ordered(history.n1, "n3")
     history.wait(KNOWN_MS)
-    with pytest.raises(InvariantBroken, match="at which n2 has been"):
+    with pytest.raises(InvariantBroken, match="which n2 has been fencing"):
         history.watch.ordered(history.n1, "n3")
     history.n2.executor = object()
     history.watch.ordered(history.n1, "n3")
@@ -159,7 +159,7 @@ def test_a_dc_knows_at_once_that_its_own_device_is_at_a_node_that_came_back() ->
     history.watch.begins(history.n1, history.n3)
     history.n3.boot()
     history.watch.start_ordered(history.n2, history.n3)
-    with pytest.raises(InvariantBroken, match="whose reset it began"):
+    with pytest.raises(InvariantBroken, match="which it began to fence"):
         history.watch.start_ordered(history.n1, history.n3)
 
 
@@ -168,5 +168,5 @@ def test_a_start_where_a_device_is_at_work_breaks_it_once_the_dc_could_know() ->
     history.watch.begins(history.n1, history.n3)
     history.watch.started(history.n3)
     history.wait(KNOWN_MS)
-    with pytest.raises(InvariantBroken, match="something is started on n3"):
+    with pytest.raises(InvariantBroken, match="a resource is started on n3"):
         history.watch.started(history.n3)

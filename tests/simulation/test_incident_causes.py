@@ -128,8 +128,8 @@ def test_simultaneous_failures_are_separate_incidents():
     site.process_dies("b", "web")
     site.process_dies("c", "db")
     assert sorted(site.history()) == [
-        ("monitor of db failed on c (it does not run)", False, ["db"]),
-        ("monitor of web failed on b (it does not run)", False, ["site"]),
+        ("monitor of db failed on c (not running)", False, ["db"]),
+        ("monitor of web failed on b (not running)", False, ["site"]),
     ]
 
 
@@ -138,7 +138,7 @@ def test_a_dependent_joins_the_incident_and_is_traced_only_after_the_failover(mo
     monkeypatch.setattr(tracing, "_decide", lambda *given: states.append(site.state("a").idle) or decide(*given))
     site.results["b", "web", "start"] = (-1, 2000)
     site.crash_and_view("c")
-    assert site.history() == [("c lost (no answer on any link)", False, ["db", "site"])]
+    assert site.history() == [("c lost (no heartbeat on any link)", False, ["db", "site"])]
     assert set(states) == {True}
 
 
@@ -165,7 +165,7 @@ def test_services_in_a_guest_share_the_incident_of_its_virtual_machine():
     site.results["b", "vm", "monitor"] = (7, 10)
     site.run_until(lambda: not site.where("vm"))
     site.results.clear()
-    assert site.history()[earlier:] == [("monitor of vm failed on b (it does not run)", False, ["site", "vm"])]
+    assert site.history()[earlier:] == [("monitor of vm failed on b (not running)", False, ["site", "vm"])]
 
 
 def test_a_new_group_member_is_no_outage():
@@ -181,7 +181,7 @@ def test_a_failed_stop_and_its_fencing_are_one_incident(report_ms):
     site.fence_report_ms = report_ms
     site.results["c", "db", "stop"] = (1, 10)
     site.process_dies("c", "db")
-    assert site.history() == [("monitor of db failed on c (it does not run)", False, ["db", "site"])]
+    assert site.history() == [("monitor of db failed on c (not running)", False, ["db", "site"])]
     assert site.recorded.incidents()[0].steps[-1].event.code == "fenced"
 
 
@@ -210,7 +210,7 @@ def test_a_returning_node_does_not_report_its_own_absence_as_an_outage():
     site.boot("b")
     site.run(10)
     site.install(*MEMBERS)
-    assert site.history() == [("b lost (no answer on any link)", False, ["site"]), ("b joined", True, ["site"])]
+    assert site.history() == [("b lost (no heartbeat on any link)", False, ["site"]), ("b joined", True, ["site"])]
     assert "software_stopped" not in [each.code for each in site.recorded.ended["b"]]
 
 

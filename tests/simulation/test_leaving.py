@@ -21,7 +21,7 @@ def test_a_node_leaves_whoever_dies_with_the_order_on_its_way(victim):
     dc = cluster.dc()
     node = next(machine for machine in cluster.machines.values() if machine is not dc)
     node.stop_messaging()
-    while not any("may leave" in line for line in world.lines[-5:]):
+    while not any("[order.leave " in line for line in world.lines[-5:]):
         assert world.step(60_000)
 
     {"its controller": node.controller, "its executor": node.executor, "the DC": dc.controller}[victim].die("SIGKILL")

@@ -65,13 +65,15 @@ def test_a_change_that_is_innocent_is_not_named(running, tmp_path):
     state = documents[1].root.find(f"status/node_state[@uname='{other}']")
     state.attrib.update({"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"})
     alert = night(documents[1], first, stored(tmp_path, documents)).alert
-    assert f"cause: no change of the configuration; offline since then: {other}" in alert
+    assert f"cause: not a configuration change; offline since the last drill: {other}" in alert
 
 
 def test_where_the_steps_are_not_kept_none_is_guessed(running, tmp_path):
     first, now = night(version(running, 100)), version(running, 300, BAN.format("ban", "-INFINITY"))
     for kept in ((), stored(tmp_path, [now])):
-        assert night(now, first, kept).alert.endswith("changed since version 0.100, in steps not kept")
+        assert night(now, first, kept).alert.endswith(
+            "changed since version 0.100, but the intermediate versions are not available"
+        )
 
 
 def test_the_first_one_tells_what_is_wrong_already(running):

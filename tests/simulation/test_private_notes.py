@@ -39,9 +39,9 @@ def test_the_real_cores_keep_it() -> None:
 @pytest.mark.parametrize(
     ("part", "method", "defect", "told"),
     [
-        (PrivateChanges, "_tell", lambda *_: None, "before that was ordered"),
-        (PrivateChanges, "gather", lambda _: (), "before that was ordered"),
-        (PrivateAttributes, "view", nobody_ever_leaves, "is over"),
+        (PrivateChanges, "_broadcast", lambda *_: None, "before the action was requested"),
+        (PrivateChanges, "gather", lambda _: (), "before the action was requested"),
+        (PrivateAttributes, "view", nobody_ever_leaves, "an earlier incarnation"),
     ],
 )
 def test_a_defect_breaks_it(monkeypatch: pytest.MonkeyPatch, part: type, method: str, defect, told: str) -> None:

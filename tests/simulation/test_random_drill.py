@@ -92,9 +92,9 @@ def file(tmp_path):
 
 
 MISTAKES = {
-    "timeout": ("### A timeout without room", DEVICE, "But the last stop took 42 s:", slow("stop", 42_000)),
-    "both fenced": ("### Two nodes that shoot each other", WEB, "takes the place of the cluster's own:", {}),
-    "restart": ("### A node that comes back, and stops the others", DEVICE, "it needs all of them:", {}),
+    "timeout": ("### A stop timeout is too short", DEVICE, "on a busy node:", slow("stop", 42_000)),
+    "both fenced": ("### Two nodes fence each other", WEB, "neither node an advantage:", {}),
+    "restart": ("### A rejoining node causes a restart", DEVICE, "instances on all nodes:", {}),
 }
 MENDED = {
     "timeout": ("timeout=60s", "timeout=130s"),
@@ -118,7 +118,7 @@ def test_the_manual_shows_what_is_found_and_verify_does_not_see(kind, file):
     assert kinds(tally) == [kind]
     shown = manual.block(PAGE, MISTAKES[kind][2]).text.splitlines()
     assert shown[0].replace("n2", "n1") == next(random_text.report(tally)).replace("n2", "n1")
-    assert shown[1].strip() == f"to mend it: {tally.found[0].finding.mends[0]}"
+    assert shown[1].strip() == f"advice: {tally.found[0].finding.mends[0]}"
     assert kinds(drilled(cib(text.replace(*MENDED[kind])), tally.seeds + 2, first=5, **known)) == []
 
 
@@ -141,7 +141,7 @@ def test_the_shell_reads_ha_cf_and_is_content_with_a_sound_cluster(file, tmp_pat
     (config / "ha.cf").write_bytes(ARBITER)
     ran = run(file(NODES + DEVICE + WEB), "cluster drill --random 0.01")
     assert not ran.failed
-    assert ran.out.startswith("Nothing found in ")
+    assert ran.out.startswith("No problems found in ")
     assert "ha.cf: deadtime 5 s, initdead 10 s, stop-grace 5 s, arbiter" in ran.out
 
 
@@ -160,7 +160,7 @@ def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file)
             drill.send_signal(signal.SIGINT)
             out, _ = drill.communicate()
     assert (drill.returncode, Path("/proc", simulator).exists()) == (1, False)
-    assert re.match(r"Nothing found in .* faults?, seeds? 1", out)
+    assert re.match(r"No problems found in .* faults?, seeds? 1", out)
 
 
 @pytest.mark.parametrize(
@@ -210,8 +210,8 @@ def test_like_findings_are_told_once_by_the_simplest_seed():
         tally.add(each)
     assert list(random_text.report(tally))[:3] == [
         "1. web",
-        "    the same happened to db",
-        "    in 3 of 3 seeds; to see it again: crm cluster drill --seed 2",
+        "    also affected: db",
+        "    in 3 of 3 seeds; to reproduce, run: crm cluster drill --seed 2",
     ]
 
 
@@ -251,17 +251,17 @@ def on_corosync(quorum):
 @pytest.mark.parametrize(
     ("text", "known", "kind", "words"),
     [
-        (WEB + NO_FENCING, {}, "twice", "without fencing"),
+        (WEB + NO_FENCING, {}, "twice", "fencing is disabled"),
         (WEB + NO_FENCING, {"ha_cf": ARBITER, **slow("stop", 9000, "web")}, "twice", "stop-grace"),
         (DEVICE + WEB + "rsc_defaults requires=quorum", {}, "twice", "requires=quorum"),
-        (DEVICE + WEB.replace("\n", " op stop on-fail=ignore"), {}, "twice", "its stop has failed"),
+        (DEVICE + WEB.replace("\n", " op stop on-fail=ignore"), {}, "twice", "its stop failed"),
         (DEVICE + WEB + "location pin web -inf: n2", {}, "down", "pin forbids n2"),
-        (DEVICE.replace("\n", " pcmk_host_list=n2\n") + WEB + "location at web 9: n1", {}, "down", "fencing of n1"),
+        (DEVICE.replace("\n", " pcmk_host_list=n2\n") + WEB + "location at web 9: n1", {}, "down", "n1 cannot be"),
         (DEVICE + WEB, on_corosync(""), "down", "quorum"),
         (DEVICE + "primitive web ocf:pacekeeper:Dummy", {}, "unnoticed", "no monitor"),
         (DEVICE + FILES + "colocation with inf: db fs", {}, "order", "before fs is started"),
         (DEVICE + FILES + "group g db fs", {}, "order", "before fs is started"),
-        (DEVICE + WEB, on_corosync("two_node: 1\nwait_for_all: 0\n"), "restless", "is fenced again and again"),
+        (DEVICE + WEB, on_corosync("two_node: 1\nwait_for_all: 0\n"), "restless", "is fenced repeatedly"),
         (DEVICE + WEB, {"fencings_ms": {"n1": 100_000, "n2": 100_000}}, "timeout", "the fencing of"),
     ],
 )  # fmt: skip
@@ -299,8 +299,13 @@ def test_what_is_not_played_is_named():
         "location fit web rule -inf: state ne good and defined state\nproperty maintenance-mode=true"
     )
     said = "\n".join(random_text.report(drilled(cib(NODES + DEVICE + WEB + text), 1, first=2)))
-    for words in ("maintenance", "the tickets site", "node attributes state", "idle, down before any fault: ticket"):
-        assert words in said.partition("not played: ")[2]
+    for words in (
+        "maintenance",
+        "the tickets site",
+        "node attributes state",
+        "idle (down before the first fault): ticket",
+    ):
+        assert words in said.partition("not simulated: ")[2]
 
 
 @long(6)

@@ -183,7 +183,7 @@ def test_an_earlier_member_that_comes_later_gets_no_connection_and_wins_no_elect
     assert stage.acting_dc() != "a"
     assert stage.remotes["r1"].owner in ("b", "c")
     assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [])
-    assert any(line.startswith("a is of a version without") for line in stage.state("b").advice)
+    assert any(line.startswith("a runs a version that does not support") for line in stage.state("b").advice)
 
 
 def test_the_document_keeps_earlier_members_from_deciding_only_while_it_has_remote_nodes():

@@ -39,7 +39,7 @@ def test_a_view_with_a_silent_member_may_last_for_twice_deadtime() -> None:
 
 
 @pytest.mark.parametrize(
-    ("word", "why"), [(beat(Member("n2", 2), None, 0), "begun another life"), (beat(OTHER, None), "has left it")]
+    ("word", "why"), [(beat(Member("n2", 2), None, 0), "has restarted"), (beat(OTHER, None), "has left it")]
 )
 def test_a_view_that_a_heartbeat_shows_to_be_over_may_last_for_deadtime(word: Heartbeat, why: str) -> None:
     watch = in_a_view()
@@ -61,7 +61,7 @@ def test_the_time_in_which_a_node_stood_still_does_not_count() -> None:
 def test_a_vote_for_a_proposal_that_is_wrong_about_the_voter_breaks_it() -> None:
     watch, view = in_a_view(), View(7, "n2", (ME, OTHER))
     watch.received(Propose(OTHER, view, (3, 6)))
-    with pytest.raises(InvariantBroken, match="comes from view 3, not 4"):
+    with pytest.raises(InvariantBroken, match="previous view as 3 instead of 4"):
         watch.sent(Accept(ME, view_id(view)))
 
 

@@ -39,7 +39,7 @@ def test_the_summary_names_the_worst_outage_with_its_cause_and_the_seed():
     text = as_text(result)
     assert "worst 2.5 s in round 1" in text
     assert "power cut" in text
-    assert "all is well; the same again: --seed 42" in text
+    assert "all is well; to repeat this run, use --seed 42" in text
     assert json.loads(as_json(result))["worst"]["cause"] == "power cut"
 
 
