@@ -13,7 +13,7 @@ from lab.namespaces.remote_machines import Machine, add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.containers import IMAGE
-from tests.manual import block, inline
+from tests.manual import block
 
 pytestmark = pytest.mark.lab
 
@@ -238,7 +238,7 @@ def test_verify_names_what_an_image_lacks(make_cluster: ClusterMaker) -> None:
         lines += f"primitive in-{name} ocf:heartbeat:Dummy\n"
         lines += f"bundle {name} podman image=localhost/{name}:1 primitive in-{name}\n"
     done = node.run(["crm", "configure"], stdin=f"{lines}verify\nrefresh\n")
-    assert re.findall(r"localhost/(\w+):1 has no (.*), which", done.stdout + done.stderr) == [
+    assert re.findall(r"localhost/(\w+):1 lacks programs that resource agents need: add (.*) to the image", done.stdout + done.stderr) == [
         ("poor", "awk, ps"), ("bare", "sh"),
     ]  # fmt: skip
 
@@ -323,9 +323,11 @@ def test_a_bundle_runs_on_a_remote_node() -> None:
         assert "node=b-0\n" in machine.node.run(["podman", "exec", "b-podman-0", "cat", "/tmp/environment"]).stdout
         assert failures(node) == []
 
-        before, joins = identity(machine.node), machine.log().count("is the owner")
+        before, joins = identity(machine.node), machine.log().count("now controls this remote node")
         node.kill_daemon("crmd")
-        lab.wait_for("the machine joins again", lambda: machine.log().count("is the owner") > joins, 30)
+        lab.wait_for(
+            "the machine joins again", lambda: machine.log().count("now controls this remote node") > joins, 30
+        )
         assert wait_for_roles(cluster, node, "Started") == ["db7"]
         assert identity(machine.node) == before
 
@@ -412,8 +414,8 @@ def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_clu
         containers.set_up(each)
         containers.add_image(each, "localhost/redis:7", image)
         each.run(["ip", "address", "add", f"192.168.1.{number}/24", "dev", "eth0"])
-        each.run(["bash", "-c", inline("bundles.md", "install -d")])
-    said = configure(node, block("bundles.md", "the node's executor runs the agent in the container").text)
+        each.run(["bash", "-c", block("bundles.md", "create a data directory").text])
+    said = configure(node, block("bundles.md", "Then define the bundle").text)
     assert "4 hosts have room for more than replicas=3" in said if hosts == 4 else said == ""
     written = []
 
@@ -441,7 +443,20 @@ def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_clu
     assert primary not in write("standby", hosts - 1)
     node.run(["crm", "--wait", "node", "online", primary.name], timeout=180)
 
-    primary, node, _ = write("return", 3)
+    write("return", 3)
+
+    # One step of a rolling upgrade.
+    upgraded = containers.busybox(settings | {"etc/version": "7.4"}, files | containers.libraries(*programs))
+    for each in lab.nodes.values():
+        containers.add_image(each, "localhost/redis:7.4", upgraded)
+        each.run(["bash", "-ec", block("bundles.md", "Tag the new image on every host").text])
+    restart = block("bundles.md", "restart the replicas one host at a time")
+    node.run(["bash", "-ec", restart.replacing({"node1": write("tag", 3)[-1].name}).text], timeout=360)
+    primary, node, last = write("upgrade", 3)
+    version = "podman exec $(podman ps --quiet) cat /etc/version"
+    versions = [each.run(["sh", "-c", version], check=False).stdout for each in (primary, node, last)]
+    assert sorted(versions) == ["", "", "7.4"]
+
     lab.power_cut(primary.name)
     lab.wait_for("the primary's host is fenced", lambda: bool(lab.fencings), 90)
     lab.wait_for("its replica is gone", lambda: all(host != primary.name for _, host in replicas(node)), 90)

@@ -132,7 +132,7 @@ def prepare(lab: Lab) -> None:
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.long(seconds=55, watches=("ipc/", "crmd/serving/", "docs/user/security.md"))
+@pytest.mark.long(seconds=55, watches=("ipc/", "crmd/serving/", "docs/user/permissions.md"))
 def test_everybody_may_do_what_the_table_says_and_nothing_else(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(1, fencing=False).lab
     node = lab["node1"]
@@ -190,7 +190,7 @@ def test_members_are_helped_as_far_as_they_may_and_told_what_they_may_not(make_c
     ask = 'RunOnce(1, AgentName("ocf", "test", "Teller"), "validate-all", 9000)'
     answer = run_as(node, "member", says("lrmd_socket", ask)).stdout
     assert f"{number}\\n{group}\\nCapEff:\\t0000000000000000\\n" in answer
-    assert f"HOME=\\n(it ran with the rights of user {number}; if it needs more, ask as root)" in answer
+    assert f"HOME=\\n(the agent ran as user {number}; if it needs more privileges, retry as root)" in answer
     ask = 'RunOnce(1, AgentName("ocf", "heartbeat", "Dummy"), "meta-data", 9000)'
     assert "</resource-agent>" in run_as(node, "member", says("lrmd_socket", ask)).stdout, (
         "as an agent of ours can, too"

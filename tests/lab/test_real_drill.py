@@ -16,7 +16,13 @@ from tests import manual
 from tests.lab import debian_site, test_bundles
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 
-WATCHED = ("manage/drill/live", "crmd/drill_mark.py", "crmd/dc/abandoned_drills.py", "crmd/daemon/drill_undo.py")
+WATCHED = (
+    "docs/user/live-drill.md",
+    "manage/drill/live",
+    "crmd/drill_mark.py",
+    "crmd/dc/abandoned_drills.py",
+    "crmd/daemon/drill_undo.py",
+)
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=60, watches=WATCHED)]
 
 ADDRESS = "172.16.20.50"
@@ -67,7 +73,12 @@ def send(cluster: TestCluster, number: int, on: str = "node2") -> None:
 
 def half_way(cluster: TestCluster, kind: str, node: str, on: str = "node2") -> subprocess.Popen[str]:
     """A drill that waits for an answer which does not come while the node is in standby."""
-    drill = begin(cluster, f"--{kind} {node} --ask '! crm_standby -G -q -N {node} | grep -q yes'", "put in standby", on)
+    drill = begin(
+        cluster,
+        f"--{kind} {node} --ask '! crm_standby -G -q -N {node} | grep -q yes'",
+        f"putting {node} in standby",
+        on,
+    )
     cluster.lab.wait_for("the standby", lambda: 'value="yes"' in configuration(cluster, on), 60)
     return drill
 
@@ -89,7 +100,7 @@ def check_passed(cluster: TestCluster, drill: subprocess.Popen[str], kind: str) 
     assert min(row["away"]["at_most_ms"], row["away_on_return"]["at_most_ms"], client["times"] - 1) > 0
     # A move in good order may fall between two questions; what waits for a lost node can't.
     assert kind != "reset" or client["away"]["at_most_ms"] >= 1000
-    assert told["unasked"]["service"] == "its parameters name no address"
+    assert told["unasked"]["service"] == "no IP address was found in its parameters"
     assert {
         (each["steps"][0]["text"], each.get("is_planned"))
         for each in incidents(cluster)
@@ -132,7 +143,7 @@ def test_a_remote_node_is_moved_and_no_more(make_cluster: ClusterMaker) -> None:
     lab["node2"].run(["crm", "-F", "-w", "configure", "load", "update", "-"], stdin=lines)
     cluster.wait("it runs there", lambda seen: seen.idle and seen.placements.get("two") == "far", on="node2")
     before = configuration(cluster)
-    assert "there is only --move" in crm(cluster, "cluster drill -y --reset far", code=1)
+    assert "only --move is supported" in crm(cluster, "cluster drill -y --reset far", code=1)
     row = drilled(cluster, "--move far", "node2")["service"]
     assert (row["before"], row["foretold"], row["without"], row["at_end"]) == (["far"], ["node1"], ["node1"], ["far"])
     assert (configuration(cluster), lab.fencings) == (before, [])
@@ -144,7 +155,7 @@ def test_bundles_and_a_live_migration_end_as_foretold(make_cluster: ClusterMaker
     lines = "primitive vm ocf:pacekeeper:Dummy meta allow-migrate=true\nlocation vm-home vm 100: node1\n"
     test_bundles.configure(node, test_bundles.PLAIN + lines + "location b-home b 1000: node1\n")
     assert test_bundles.wait_for_roles(cluster, node, "Started") == ["node1"]
-    assert "never started or promoted there: b-podman-0 on node2" in crm(cluster, "cluster drill node1")
+    assert "never started or promoted on the failover node: b-podman-0 on node2" in crm(cluster, "cluster drill node1")
     rows = drilled(cluster, "--move node1", "node2")
     assert rows["vm"]["foretold"] == rows["vm"]["without"] == ["node2"]
     assert rows["vm"]["foretold_away_ms"] == rows["vm"]["away"]["at_most_ms"] == 0
@@ -158,9 +169,9 @@ def test_it_does_not_begin_where_more_would_happen(make_cluster: ClusterMaker) -
     cluster = make_cluster(3)
     before = configuration(cluster)
     assert "or use -y" in crm(cluster, "cluster drill --move node1", code=1)
-    assert "the node where you are" in crm(cluster, "cluster drill -y --reset node2", code=1)
-    assert "no command can be run on node1" in crm(cluster, "cluster drill -y --stop node1", code=1)
-    assert "'false' fails already" in crm(cluster, "cluster drill -y --move node1 --ask three=false", code=1)
+    assert "node2 is the local node" in crm(cluster, "cluster drill -y --reset node2", code=1)
+    assert "cannot run commands on node1" in crm(cluster, "cluster drill -y --stop node1", code=1)
+    assert "'false' already fails" in crm(cluster, "cluster drill -y --move node1 --ask three=false", code=1)
     assert configuration(cluster) == before
     crm(cluster, "-w configure location only three rule -inf: '#uname' ne node1")
     assert "three would stay down" in crm(cluster, "-F cluster drill --move node1", code=1)
@@ -168,7 +179,7 @@ def test_it_does_not_begin_where_more_would_happen(make_cluster: ClusterMaker) -
     crm(cluster, "-F -w configure primitive broken stonith:fence_lab socket=/run/none pcmk_host_list=node3")
     assert "fencing device broken" in crm(cluster, "cluster drill -y --move node1", code=1)
     cluster.lab["node3"].stop()
-    assert "node3 is missing" in crm(cluster, "cluster drill -y --move node1", code=1)
+    assert "node3 is not online" in crm(cluster, "cluster drill -y --move node1", code=1)
     assert "drill" not in configuration(cluster)
 
 
@@ -177,16 +188,16 @@ def test_a_start_that_fails_or_an_interrupt_leads_back_at_once(make_cluster: Clu
     crm(cluster, "-w node online node1")
     before = configuration(cluster)
     drill = half_way(cluster, "move", "node1")
-    assert "there is one at a time" in crm(cluster, "cluster drill -y --move node2", code=1)
+    assert "Only one drill can run at a time" in crm(cluster, "cluster drill -y --move node2", code=1)
     send(cluster, signal.SIGHUP)
     send(cluster, signal.SIGINT)
-    assert "broken off on request" in drill.communicate()[0]
+    assert "cancelled by the user" in drill.communicate()[0]
     assert (drill.returncode, configuration(cluster)) == (1, before)
 
     (cluster.lab.directory / "faults" / "two.start.node2").write_text("1\n")
     said = crm(cluster, "cluster drill -y --move node1", code=1)
     assert "FAILED\n  start of two failed on node2" in said
-    assert "not served without node1: service" in said
+    assert "services down without node1: service" in said
     assert configuration(cluster) == before
     assert "node1" in cluster.wait_running(on="node2").placements["two"]
     assert not all(each.get("is_planned") for each in incidents(cluster))
@@ -214,7 +225,7 @@ def test_it_is_undone_when_the_dc_dies_half_way(make_cluster: ClusterMaker, with
     drill = half_way(cluster, "move", target, origin)
     cluster.lab.power_cut(dc)
     out, _ = drill.communicate()
-    assert with_command or f"{dc} went missing meanwhile" in out
+    assert with_command or f"{dc} went offline during the drill" in out
     cluster.lab.wait_for("the undoing", lambda: configuration(cluster, other) == before, 120)
     cluster.wait_running(on=other)
     assert not all(each.get("is_planned") for each in incidents(cluster, other))
@@ -225,7 +236,13 @@ def test_the_steps_of_the_manual_on_machines_with_systemd() -> None:
         site.configure("primitive web ocf:pacekeeper:Dummy\nlocation home web 100: node1")
         site.says("crm_resource --locate -r web", "node1")
         site.settle()
-        tried, *steps = manual.block("real-drill.md", "are entered on another one:").replacing({"n1": "node1"}).commands
+        blocks = (
+            manual.block("live-drill.md", "Preview the drill"),
+            manual.block("live-drill.md", "Put the node in standby"),
+            manual.block("live-drill.md", "Stop the node's cluster software"),
+            manual.block("live-drill.md", "Fence the node"),
+        )
+        tried, *steps = (each.replacing({"n1": "node1"}).text for each in blocks)
         assert "web      node1  node2" in site.do(tried, "node2")
         for step in steps:
             if "--reset" in step:
@@ -240,6 +257,6 @@ def test_the_steps_of_the_manual_on_machines_with_systemd() -> None:
             "crm cluster drill -y --reset node1 >log 2>&1 & until grep -q standby log; do sleep 0.1; done; kill -9 $!",
             "node2",
         )
-        site.says("journalctl -u heartbeat", "'crm cluster start node1'", "was taken back", on="node2")
+        site.says("journalctl -u heartbeat", "'crm cluster start node1'", "was rolled back", on="node2")
         site.wait("the way back", lambda: site.where("web", "node2") == ["node1"])
         assert "drill" not in site.do("crm configure show", "node2")

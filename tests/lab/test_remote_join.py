@@ -21,9 +21,11 @@ add rule inet firewall in tcp dport 3121 drop
 
 
 def invited(site: Site, on: str) -> str:
-    """The manual's second line, with what its first one prints."""
-    *_, address, token = join_line(site.do(block("remote-nodes.md", "Then, on a member"), on)).split()
-    typed = block("remote-nodes.md", "the token that were printed").replacing({"ADDRESS": address, "TOKEN": token})
+    """Create an invitation, and return the manual's join command with the real address and token."""
+    *_, address, token = join_line(site.do(block("remote-nodes.md", "create an invitation"), on)).split()
+    typed = block("remote-nodes.md", "run the join command that was printed").replacing(
+        {"192.0.2.1": address, "n4ysjrxg-example-token": token}
+    )
     return f"pacekeeper {typed.commands[0]}"
 
 
@@ -31,7 +33,9 @@ def wait_web(site: Site, node: str) -> None:
     site.wait(f"web runs on {node}", lambda: site.where("web") == [node])
 
 
-@pytest.mark.long(seconds=120, watches=("host/joining/", "remoted/", "crmd/remote_access/", "packages/"))
+@pytest.mark.long(
+    seconds=120, watches=("docs/user/remote-nodes.md", "host/joining/", "remoted/", "crmd/remote_access/", "packages/")
+)
 def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
     with machines(3, units={"web.service": WEB}) as site:
         site.install()
@@ -47,7 +51,7 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
         assert site.ask(f"systemctl is-active {UNIT}; ls /etc/ha.d/machines", MACHINE).startswith("inactive\nls: ")
         site.do("nft delete table inet firewall", MACHINE)
 
-        assert "knows this machine as db7" in site.do(f"{line} 2>&1", MACHINE)
+        assert "as db7, but is not connected yet" in site.do(f"{line} 2>&1", MACHINE)
         site.says("crm status", "its first use waits until more than half of the nodes are up")
         site.do("crm cluster start", "node2")
         site.wait_online("node1", "node2")
@@ -76,14 +80,14 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
 
         site.do(f"systemctl reload {UNIT}", MACHINE)
         before = site.do("crm node attribute db7 show certificate")
-        site.do(block("security.md", "a new authority"))
+        site.do(block("keys.md", "replace the CA"))
         assert "this machine is the remote node db7" in site.do(f"{invited(site, 'node2')} -y 2>&1", MACHINE)
         assert site.do("crm node attribute db7 show certificate") != before
         wait_web(site, "db7")
         assert "Failed" not in site.do("crm_mon -1")
 
         if site.ask("dpkg-query --show pcs").startswith("pcs"):
-            assert "Enter 'crm cluster remove db7'" in site.ask("pcs cluster node remove-remote db7")
+            assert "Run 'crm cluster remove db7'" in site.ask("pcs cluster node remove-remote db7")
             assert "db7" in site.do("pcs status nodes")
         site.do("crm cluster remove -y db7")
         assert not site[MACHINE].runs("web")

@@ -66,12 +66,12 @@ def test_an_executor_that_hangs_is_replaced_and_one_that_waits_for_a_long_stop_i
 @pytest.mark.long(seconds=30, watches=(*SHELL, *ROTATION))
 def test_with_a_new_authority_all_goes_on_and_the_old_certificate_opens_nothing(make_site):
     site = make_site(3)
-    lab, (line,) = site.lab, block("security.md", "a new authority").commands
+    lab, (line,) = site.lab, block("keys.md", "replace the CA").commands
 
     def opens(config: str) -> bool:
         return not lab["node1"].run([f"{lab['node1'].commands}/python", "-c", KNOCK, config], check=False).returncode
 
-    owners = site.machine.log().count("is the owner")
+    owners = site.machine.log().count("now controls this remote node")
     site.here(f"mkdir /run/old; cp -a {FILES} /run/old")
     lab.cut("node1", "db7")
     refused = lab["node1"].run(line.split(), check=False)
@@ -81,14 +81,14 @@ def test_with_a_new_authority_all_goes_on_and_the_old_certificate_opens_nothing(
     # Broken off between the members: the machine obeys those with the new certificate, and the one with the old.
     lab["node3"].run(["mkdir", f"{FILES}/member.pem.new"])
     broken = lab["node1"].run(line.split(), check=False)
-    assert ("enter it again" in broken.stderr, "node3: " in broken.stderr) == (True, True), broken.stderr
+    assert ("repeat the command" in broken.stderr, "node3: " in broken.stderr) == (True, True), broken.stderr
     assert (opens("/run/old"), opens("/etc/ha.d")) == (True, True)
     lab["node3"].run(["rmdir", f"{FILES}/member.pem.new"])
 
     lab["node2"].run(line.split())
     assert (opens("/run/old"), opens("/etc/ha.d")) == (False, True)
     assert site.there(f"grep -c BEGIN {FILES}/ca.pem").stdout == "1\n"
-    assert site.machine.log().count("is the owner") == owners
+    assert site.machine.log().count("now controls this remote node") == owners > 0
     for member in site.members:
         site.configure(f"location held db7 50: {member}")
         site.placed(web="db7", db7=member)
@@ -106,8 +106,8 @@ def test_a_member_that_was_off_for_a_new_authority_is_named_and_gets_it_as_it_wa
     lab = site.lab
     lab["node3"].stop()
     site.placed(web="db7", db7=("node1", "node2"))
-    assert "node3: it is off" in lab["node1"].run(["crm", "cluster", "rotate-key", "--remote"], check=False).stderr
-    assert f"remove {FILES} there" in site.here("crm -F cluster rotate-key --remote 2>&1")
+    assert "node3: offline" in lab["node1"].run(["crm", "cluster", "rotate-key", "--remote"], check=False).stderr
+    assert f"remove {FILES} on it" in site.here("crm -F cluster rotate-key --remote 2>&1")
 
     lab["node3"].run(["rm", "-r", FILES])
     lab["node3"].start()

@@ -10,7 +10,7 @@ from lab.namespaces.lab import CLIENT_ADDRESS
 from lab.soak.client import noted
 from lab.soak.site import binaries, lacking
 from tests.lab.debian_site import Site, cluster
-from tests.manual import Block, block, inline
+from tests.manual import Block, block
 
 WATCHED = ("docs/user/databases.md", "host/health/database_replication.py", "manage/replication")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -74,17 +74,17 @@ def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
     def copy_anew(name: str) -> None:
         site.says("crm_mon -1", "My data may be inconsistent", on=OTHER[name])
         site.settle(OTHER[name])  # the agent writes to the directory until it is stopped
-        site.do(block("databases.md", "copy the data anew").replacing({"node1": name}), name)
+        site.do(block("databases.md", "### Rebuilding a former primary").replacing({"node1": name}), name)
         replicates(OTHER[name])
 
     with cluster(packages=["postgresql-common", "resource-agents"]) as site:
         site.says("pg_lsclusters", "online")
-        site.everywhere(block("databases.md", "the instances follow each other"))
-        site.do(of_this_debian(block("databases.md", "Make the database on node1")), "node1")
+        site.everywhere(block("databases.md", "store the replication password"))
+        site.do(of_this_debian(block("databases.md", "Create and start the database on node1")), "node1")
         site.do(f"echo host all all {CLIENT_ADDRESS}/32 trust >>/var/lib/postgresql/ha/data/pg_hba.conf", "node1")
-        site.do(block("databases.md", "Copy it on each of the other nodes"), "node2")
-        site.do(of_this_debian(block("databases.md", "Stop it on node1")), "node1")
-        assert "WARNING" not in site.configure(of_this_debian(block("databases.md", "Then give it to the cluster")))
+        site.do(block("databases.md", "take a base backup"), "node2")
+        site.do(of_this_debian(block("databases.md", "Stop the database on node1")), "node1")
+        assert "WARNING" not in site.configure(of_this_debian(block("databases.md", "Define the PostgreSQL resources")))
         rows = Rows(site)
         with rows.written():
             first = promoted(site, "dbs")
@@ -112,17 +112,17 @@ def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
 def redis_pair() -> Iterator[Site]:
     with cluster(packages=["redis-server", "resource-agents"]) as site:
         site.says("systemctl is-active redis-server", "active\n")
-        site.everywhere(block("databases.md", "the one that is promoted first overwrites the others"))
+        site.everywhere(block("databases.md", "and enable persistence"))
         yield site
 
 
 def give_to_the_cluster(site: Site) -> str:
-    assert "WARNING" not in site.configure(block("databases.md", "Then give Redis to the cluster"))
+    assert "WARNING" not in site.configure(block("databases.md", "Define the Redis resources"))
     return promoted(site, "caches")
 
 
 def is_ready(health: str) -> bool:
-    return "well   cache is replicated from" in health and "can't take over yet" not in health
+    return "well   cache is replicated from" in health and "cannot be promoted yet" not in health
 
 
 def write(site: Site, client: str, value: str) -> None:
@@ -139,7 +139,7 @@ def write(site: Site, client: str, value: str) -> None:
 def test_redis_with_a_password_keeps_its_data_by_a_power_cut_a_reboot_and_a_night_without_power() -> None:
     client = "REDISCLI_AUTH=a-long-secret redis-cli -h 172.16.20.101"
     with redis_pair() as site:
-        site.everywhere(block("databases.md", "Give it a password"))
+        site.everywhere(block("databases.md", "Set the same password"))
         first = give_to_the_cluster(site)
         write(site, client, "before-the-cut")
 
@@ -171,7 +171,7 @@ def test_redis_without_a_password_says_that_it_does_not_replicate_until_it_does(
         for name in site.names:
             site.says("crm cluster health; echo ends with $?", "wrong  cache is not replicated", "ends with 1", on=name)
 
-        site.everywhere(block("databases.md", "do without one"))
+        site.everywhere(block("databases.md", "disable protected mode"))
         site.do("crm -w resource stop caches; crm resource cleanup caches; crm resource start caches")
         first = promoted(site, "caches")
         write(site, client, "before-the-cut")
@@ -185,5 +185,5 @@ def test_redis_without_a_password_says_that_it_does_not_replicate_until_it_does(
         site.power_off(second)
         site.do("crm -w resource start caches")
         assert "Promoted" not in site.ask("crm_resource --locate -r caches").split()
-        site.do(inline("databases.md", "crm_attribute -n cache_REPL_INFO").replace("node2", first))
+        site.do(block("databases.md", "choose another primary").replacing({"node2": first}))
         site.says(f"{client} GET orders", "before-the-stop")

@@ -98,7 +98,7 @@ def site() -> Iterator[HanaSite]:
         site = HanaSite(bare.lab)
         for name, mode in (("n1", "primary"), ("n2", "sync")):
             site.do(f"set -- {SITES[name]} {mode}\n{INSTALLATION}{FROM_SOURCE if SOURCE else ''}", name)
-            site.do("\n".join(block("databases.md", "let the hook tell the cluster").commands), name)
+            site.do("\n".join(block("databases.md", "allow the hook to report").commands), name)
         site.form()
         site.add_power_switch()
         yield site
@@ -107,7 +107,7 @@ def site() -> Iterator[HanaSite]:
 @pytest.mark.long(seconds=280, watches=("crmsh/tools/crm_attribute.py",))
 @pytest.mark.skipif(not SOURCE and not (AGENTS / "SAPHanaController").exists(), reason="needs SAPHanaSR-angi")
 def test_the_secondary_takes_over_while_it_is_in_sync_and_the_former_primary_is_registered(site: HanaSite) -> None:
-    lines = block("databases.md", "give both instances to the cluster").replacing(SOONER).text
+    lines = block("databases.md", "Define the HANA resources").replacing(SOONER).text
     assert "WARNING" not in site.do("crm configure load update -", stdin=lines)
     site.replicates("n1", "n2")
     site.assert_nothing_failed()

@@ -22,14 +22,14 @@ from ipc.access.permission_table import (
 )
 from ipc.transport import unix_sockets
 
-PAGE = Path(__file__).parents[3] / "docs/user/security.md"
+PAGE = Path(__file__).parents[3] / "docs/user/permissions.md"
 HACLIENT = 105
 
 
 def rows_of_the_page() -> list[list[str]]:
-    """The cells of the table that begins with the column `door`."""
+    """Return the cells of the permission table."""
     lines = PAGE.read_text(encoding="utf-8").splitlines()
-    begin = next(number for number, line in enumerate(lines) if line.startswith("| door "))
+    begin = next(number for number, line in enumerate(lines) if line.startswith("| Interface | Operation "))
     rows = []
     for line in lines[begin:]:
         if not line.startswith("|"):
@@ -40,7 +40,7 @@ def rows_of_the_page() -> list[list[str]]:
 
 def test_the_page_says_what_the_daemons_go_by() -> None:
     heading, _, *rows = rows_of_the_page()
-    assert heading == ["door", "to", *(who.value for who in ClientCategory)]
+    assert heading == ["Interface", "Operation", *(who.value for who in ClientCategory)]
     shown = ""
     told = []
     for door, deed, *rights in rows:
