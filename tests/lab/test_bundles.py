@@ -1,4 +1,4 @@
-"""Bundles with podman: the host's executor runs what is inside, through the losses of container, daemons and host."""
+"""Tests Podman bundles, including recovery from container, daemon and host failures."""
 
 import re
 import time
@@ -113,7 +113,7 @@ def failures(node: Node) -> list[str]:
     return sorted(each.get("op_key") for each in status(node).iter("failure"))
 
 
-def test_an_agent_runs_as_its_container_does_and_has_the_tools(make_cluster: ClusterMaker) -> None:
+def test_agent_inherits_container_confinement_and_can_use_cluster_tools(make_cluster: ClusterMaker) -> None:
     cluster = with_podman(make_cluster)
     node = cluster.lab["node1"]
     configure(node, PLAIN)
@@ -156,7 +156,7 @@ def test_an_agent_runs_as_its_container_does_and_has_the_tools(make_cluster: Clu
 
 
 @pytest.mark.long(seconds=25, watches=WATCHES)
-def test_a_container_that_dies_is_replaced_at_once(make_cluster: ClusterMaker) -> None:
+def test_killed_container_is_replaced_immediately(make_cluster: ClusterMaker) -> None:
     cluster = with_podman(make_cluster)
     node = cluster.lab["node1"]
     configure(node, PLAIN.replace("--cap-add=NET_RAW", "--security-opt=no-new-privileges"))
@@ -175,7 +175,7 @@ def test_a_container_that_dies_is_replaced_at_once(make_cluster: ClusterMaker) -
 
 
 @pytest.mark.long(seconds=30, watches=WATCHES)
-def test_a_promoted_replica_outlasts_the_daemons_and_is_replaced_with_its_host(make_cluster: ClusterMaker) -> None:
+def test_primary_survives_daemon_crashes_and_fails_over_when_its_host_is_lost(make_cluster: ClusterMaker) -> None:
     cluster = with_podman(make_cluster)
     configure(cluster.lab["node1"], PROMOTABLE)
     names = wait_for_roles(cluster, cluster.lab["node1"], "Promoted", "Unpromoted")
@@ -227,7 +227,7 @@ location web-here web inf: node1
 
 
 @pytest.mark.long(seconds=10, watches=("manage/configuration/bundle_image_check.py",))
-def test_verify_names_what_an_image_lacks(make_cluster: ClusterMaker) -> None:
+def test_verify_reports_programs_missing_from_an_image(make_cluster: ClusterMaker) -> None:
     containers.require_podman()
     node = make_cluster(1).lab["node1"]
     containers.set_up(node)

@@ -1,6 +1,4 @@
-"""The table of who may do what (`ipc.access.permission_table`), walked on a live node by the people that it
-speaks of.
-"""
+"""Checks the permission table on a running node for every category of user."""
 
 import sys
 import time
@@ -133,7 +131,7 @@ def prepare(lab: Lab) -> None:
 
 @pytest.mark.timeout(900)
 @pytest.mark.long(seconds=55, watches=("ipc/", "crmd/serving/", "docs/user/permissions.md"))
-def test_everybody_may_do_what_the_table_says_and_nothing_else(make_cluster: ClusterMaker) -> None:
+def test_every_user_has_exactly_the_documented_permissions(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(1, fencing=False).lab
     node = lab["node1"]
     prepare(lab)
@@ -180,7 +178,7 @@ exit 5
 """
 
 
-def test_members_are_helped_as_far_as_they_may_and_told_what_they_may_not(make_cluster: ClusterMaker) -> None:
+def test_haclient_users_run_agents_unprivileged_and_get_clear_denials(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(1, fencing=False).lab
     node = lab["node1"]
     add_people(node, ["member"], [])

@@ -1,4 +1,4 @@
-"""`crm cluster drill --move|--stop|--reset` on real daemons, with a client asking, and with who does it killed."""
+"""Tests live drills on real daemons: failover, client checks, preflight checks and rollback."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ def check_passed(cluster: TestCluster, drill: subprocess.Popen[str], kind: str) 
 
 @pytest.mark.both_engines
 @pytest.mark.parametrize("kind", ["move", "stop", "reset"])
-def test_a_node_goes_and_comes_back_as_foretold(make_cluster: ClusterMaker, kind: str) -> None:
+def test_failover_and_failback_match_the_prediction(make_cluster: ClusterMaker, kind: str) -> None:
     cluster = shop(make_cluster)
     before = configuration(cluster)
     drill = begin(cluster, f"--{kind} node1 --json", "without node1")
@@ -129,7 +129,7 @@ def drilled(cluster: TestCluster, line: str, on: str) -> dict[str, dict]:
     return {each["service"]: each for each in json.loads(done.stdout)["services"]}
 
 
-def test_a_remote_node_is_moved_and_no_more(make_cluster: ClusterMaker) -> None:
+def test_remote_node_supports_only_the_move_drill(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab = cluster.lab
     lab.write_cluster_files(ha_cf(cluster.names), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
@@ -149,7 +149,7 @@ def test_a_remote_node_is_moved_and_no_more(make_cluster: ClusterMaker) -> None:
     assert (configuration(cluster), lab.fencings) == (before, [])
 
 
-def test_bundles_and_a_live_migration_end_as_foretold(make_cluster: ClusterMaker) -> None:
+def test_bundle_failover_and_live_migration_match_the_prediction(make_cluster: ClusterMaker) -> None:
     cluster = test_bundles.with_podman(make_cluster)
     node = cluster.lab["node2"]
     lines = "primitive vm ocf:pacekeeper:Dummy meta allow-migrate=true\nlocation vm-home vm 100: node1\n"
@@ -165,7 +165,7 @@ def test_bundles_and_a_live_migration_end_as_foretold(make_cluster: ClusterMaker
     cluster.lab.wait_for("the takeover", lambda: test_bundles.replicas(node) == [("Started", "node2")])
 
 
-def test_it_does_not_begin_where_more_would_happen(make_cluster: ClusterMaker) -> None:
+def test_preflight_checks_reject_unsafe_drills(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(3)
     before = configuration(cluster)
     assert "or use -y" in crm(cluster, "cluster drill --move node1", code=1)
@@ -183,7 +183,7 @@ def test_it_does_not_begin_where_more_would_happen(make_cluster: ClusterMaker) -
     assert "drill" not in configuration(cluster)
 
 
-def test_a_start_that_fails_or_an_interrupt_leads_back_at_once(make_cluster: ClusterMaker) -> None:
+def test_failed_start_or_interrupt_causes_rollback(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     crm(cluster, "-w node online node1")
     before = configuration(cluster)
@@ -204,7 +204,7 @@ def test_a_start_that_fails_or_an_interrupt_leads_back_at_once(make_cluster: Clu
 
 
 @pytest.mark.parametrize("kind", ["move", "stop"])
-def test_the_dc_undoes_it_when_the_command_is_killed(make_cluster: ClusterMaker, kind: str) -> None:
+def test_dc_rolls_back_when_the_command_is_killed(make_cluster: ClusterMaker, kind: str) -> None:
     cluster = make_cluster(2)
     crm(cluster, "cluster rotate-key")
     before = configuration(cluster)
@@ -217,7 +217,7 @@ def test_the_dc_undoes_it_when_the_command_is_killed(make_cluster: ClusterMaker,
 
 
 @pytest.mark.parametrize("with_command", [True, False])
-def test_it_is_undone_when_the_dc_dies_half_way(make_cluster: ClusterMaker, with_command: bool) -> None:
+def test_drill_is_rolled_back_after_the_dc_fails(make_cluster: ClusterMaker, with_command: bool) -> None:
     cluster = make_cluster(3)
     dc = crm(cluster, "cluster status").partition("coordinator: ")[2].split()[0]
     target, other = (name for name in cluster.names if name != dc)
@@ -231,7 +231,7 @@ def test_it_is_undone_when_the_dc_dies_half_way(make_cluster: ClusterMaker, with
     assert not all(each.get("is_planned") for each in incidents(cluster, other))
 
 
-def test_the_steps_of_the_manual_on_machines_with_systemd() -> None:
+def test_manual_procedure_works_with_systemd() -> None:
     with debian_site.cluster(packages=("openssh-server",)) as site:
         site.configure("primitive web ocf:pacekeeper:Dummy\nlocation home web 100: node1")
         site.says("crm_resource --locate -r web", "node1")

@@ -1,4 +1,4 @@
-"""A machine with our package becomes a remote node by the manual's two lines, is rebooted, joins again, and goes."""
+"""Follows the manual to add a remote node, then reboots, rejoins and removes it."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def wait_web(site: Site, node: str) -> None:
 @pytest.mark.long(
     seconds=120, watches=("docs/user/remote-nodes.md", "host/joining/", "remoted/", "crmd/remote_access/", "packages/")
 )
-def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
+def test_remote_node_can_join_reboot_rejoin_and_leave() -> None:
     with machines(3, units={"web.service": WEB}) as site:
         site.install()
         site.form(("node1", "node2"), fencing=False)

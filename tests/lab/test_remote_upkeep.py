@@ -1,4 +1,4 @@
-"""Remote machines over the years: IPv6, an executor that hangs, another authority, and pcs."""
+"""Tests remote nodes with IPv6, a hung executor and CA rotation."""
 
 from pathlib import Path
 
@@ -26,7 +26,7 @@ assert b"Here" in link.recv(100)
 
 @pytest.mark.skipif(not Path("/proc/net/if_inet6").exists(), reason="the kernel has no IPv6")
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_a_machine_is_reached_by_ipv6_as_an_address_a_name_and_on_the_link(make_site):
+def test_remote_node_is_reachable_by_ipv6_address_name_and_link_local_address(make_site):
     site = make_site()
     for number, node in enumerate(site.lab.nodes.values(), 1):
         script = f'for net in fd00:7 fe80; do ip address add "$net::{number}/64" dev {INTERFACE} nodad; done'
@@ -47,7 +47,7 @@ def test_a_machine_is_reached_by_ipv6_as_an_address_a_name_and_on_the_link(make_
 
 
 @pytest.mark.long(seconds=40, watches=SHELL)
-def test_an_executor_that_hangs_is_replaced_and_one_that_waits_for_a_long_stop_is_not(make_site):
+def test_executor_is_restarted_when_hung_but_not_during_a_slow_stop(make_site):
     site = make_site()
     machine, faults = site.machine, site.lab.directory / "faults"
     machine.node.pause("lrmd")
@@ -64,7 +64,7 @@ def test_an_executor_that_hangs_is_replaced_and_one_that_waits_for_a_long_stop_i
 
 
 @pytest.mark.long(seconds=30, watches=(*SHELL, *ROTATION))
-def test_with_a_new_authority_all_goes_on_and_the_old_certificate_opens_nothing(make_site):
+def test_ca_rotation_keeps_resources_running_and_invalidates_old_certificates(make_site):
     site = make_site(3)
     lab, (line,) = site.lab, block("keys.md", "replace the CA").commands
 
@@ -101,7 +101,7 @@ def test_with_a_new_authority_all_goes_on_and_the_old_certificate_opens_nothing(
 
 
 @pytest.mark.long(seconds=20, watches=ROTATION)
-def test_a_member_that_was_off_for_a_new_authority_is_named_and_gets_it_as_it_was_told(make_site):
+def test_member_that_missed_a_ca_rotation_recovers_by_following_the_advice(make_site):
     site = make_site(3)
     lab = site.lab
     lab["node3"].stop()

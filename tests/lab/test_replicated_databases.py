@@ -1,4 +1,4 @@
-"""docs/user/databases.md, typed as it stands: promotion moves, and what was acknowledged is there."""
+"""Follows the manual to set up PostgreSQL and Redis, and checks that failover loses no acknowledged write."""
 
 import sys
 from collections.abc import Iterator
@@ -65,7 +65,7 @@ def of_this_debian(lines: Block) -> Block:
 
 @pytest.mark.long(seconds=170, watches=WATCHED)
 @pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")
-def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
+def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
     def replicates(leader: str) -> None:
         site.says(f"crm_attribute -l reboot -n db-status -G -q -N {OTHER[leader]}", "HS:sync", on=leader)
         site.settle(leader)
@@ -136,7 +136,7 @@ def write(site: Site, client: str, value: str) -> None:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-def test_redis_with_a_password_keeps_its_data_by_a_power_cut_a_reboot_and_a_night_without_power() -> None:
+def test_redis_with_a_password_keeps_its_data_after_power_loss_reboot_and_full_shutdown() -> None:
     client = "REDISCLI_AUTH=a-long-secret redis-cli -h 172.16.20.101"
     with redis_pair() as site:
         site.everywhere(block("databases.md", "Set the same password"))
@@ -164,7 +164,7 @@ def test_redis_with_a_password_keeps_its_data_by_a_power_cut_a_reboot_and_a_nigh
 
 
 @pytest.mark.long(seconds=130, watches=WATCHED)
-def test_redis_without_a_password_says_that_it_does_not_replicate_until_it_does() -> None:
+def test_health_reports_broken_redis_replication_until_protected_mode_is_disabled() -> None:
     client = "redis-cli -h 172.16.20.101"
     with redis_pair() as site:
         give_to_the_cluster(site)

@@ -1,6 +1,6 @@
-"""SAP HANA as the manual has it: SAPHanaSR-angi's agents on played tools, and its hooks' calls as HANA's user.
+"""Tests the SAP HANA setup of the manual with the SAPHanaSR-angi agents and mock HANA tools.
 
-The agents are those that are installed, or those in the directory `ra` of their source that PACEKEEPER_SAPHANASR names.
+PACEKEEPER_SAPHANASR can point to the `ra` directory of the agents' source. By default, installed agents are used.
 """
 
 import os
@@ -154,7 +154,7 @@ def test_the_secondary_takes_over_while_it_is_in_sync_and_the_former_primary_is_
 
 
 @pytest.mark.long(seconds=30, watches=("crmsh/tools/crm_attribute.py",))
-def test_the_agents_calls_get_the_answers_of_pacemaker(site: HanaSite) -> None:
+def test_agent_calls_get_pacemaker_compatible_results(site: HanaSite) -> None:
     clone = "primitive hana Stateful\nclone hanas hana meta promotable=true target-role=Stopped\n"
     site.do("crm configure load update -", stdin=clone)
     for line, output, code in CALLS:
@@ -166,7 +166,7 @@ def test_the_agents_calls_get_the_answers_of_pacemaker(site: HanaSite) -> None:
 
 
 @pytest.mark.long(seconds=45, watches=("crmsh/tools/crm_attribute.py", "host/install/"))
-def test_the_hooks_get_the_answers_that_they_decide_by(site: HanaSite) -> None:
+def test_hook_calls_get_the_expected_output_and_exit_codes(site: HanaSite) -> None:
     """susHanaSR, and what SAPHanaSR-hookHelper calls as root for susTkOver and susChkSrv."""
     may_take_over = "/usr/sbin/crm_attribute -n hana_ha1_sra -G -t reboot -q 2>/dev/null; echo $?"
     assert site.hook("n1", "SFAIL") == "0"

@@ -1,4 +1,4 @@
-"""What the smaller pages of docs/user set up on a cluster's machines, typed as it stands; it outlasts their reboots."""
+"""Follows the manual to set up alerts, users, the console, a new key and an arbiter, then reboots the nodes."""
 
 import pytest
 
@@ -15,7 +15,7 @@ OUR_TOOLS = "PATH=/usr/lib/pacekeeper/bin:$PATH\n"
 
 
 @pytest.mark.long(seconds=200, watches=tuple(f"docs/user/{page}.md" for page in PAGES))
-def test_agents_alerts_users_a_console_another_key_and_an_arbiter() -> None:
+def test_alerts_users_console_key_and_arbiter_survive_reboots() -> None:
     with machines(3, packages=["openssh-server"]) as site:
         site.allow_ssh()
         site.install()

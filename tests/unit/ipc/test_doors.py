@@ -1,4 +1,4 @@
-"""The table of who may do what: complete, the same as the page for people, and what the sockets go by."""
+"""Tests that the permission table is complete and matches the manual, and how socket clients are identified."""
 
 import asyncio
 import os
@@ -38,7 +38,7 @@ def rows_of_the_page() -> list[list[str]]:
     return rows
 
 
-def test_the_page_says_what_the_daemons_go_by() -> None:
+def test_manual_matches_the_permission_table() -> None:
     heading, _, *rows = rows_of_the_page()
     assert heading == ["Interface", "Operation", *(who.value for who in ClientCategory)]
     shown = ""
@@ -52,12 +52,12 @@ def test_the_page_says_what_the_daemons_go_by() -> None:
     ]
 
 
-def test_every_door_and_deed_has_its_place_in_the_table() -> None:
+def test_table_covers_every_access_point_and_privilege() -> None:
     assert list(ACCESS_POINT_OF) == list(Privilege)
     assert set(ACCESS_POINT_OF.values()) == set(AccessPoint)
 
 
-def test_only_the_controller_treats_members_differently() -> None:
+def test_only_the_controller_distinguishes_between_haclient_users() -> None:
     """No other daemon knows the lists."""
     members = (ClientCategory.HACLUSTER, ClientCategory.MEMBER, ClientCategory.LISTED, ClientCategory.UNLISTED)
     for deed, door in ACCESS_POINT_OF.items():
@@ -65,7 +65,7 @@ def test_only_the_controller_treats_members_differently() -> None:
             assert len({right(who, deed) for who in members}) == 1, deed
 
 
-def test_nobody_without_a_right_of_his_own_may_more_than_root() -> None:
+def test_root_has_all_privileges_except_remote_login_and_other_users_tool_processes() -> None:
     for deed in Privilege:
         if deed not in (Privilege.LOG_IN, Privilege.HAVE_CARRIED_OUT):
             assert right(ClientCategory.ROOT, deed) is Right.YES
@@ -81,18 +81,18 @@ def test_nobody_without_a_right_of_his_own_may_more_than_root() -> None:
         (Credentials(1, 1001, 0, (0,)), ClientCategory.OTHER),
     ],
 )
-def test_who_somebody_is_follows_from_his_numbers(peer: Credentials, expected: ClientCategory) -> None:
+def test_client_is_classified_by_uid_and_groups(peer: Credentials, expected: ClientCategory) -> None:
     assert classify_client(peer, HACLIENT) is expected
     if expected is ClientCategory.MEMBER:
         assert classify_client(peer, None) is ClientCategory.OTHER
 
 
-def test_the_user_of_the_daemons_is_known(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_daemon_user_is_recognised(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1001)
     assert classify_client(Credentials(1, 1001, 1001), HACLIENT) is ClientCategory.DAEMONS
 
 
-def test_the_kernel_tells_user_and_groups() -> None:
+def test_peer_credentials_include_user_and_groups() -> None:
     ours, theirs = socket.socketpair()
     with ours, theirs:
         peer = peer_credentials(ours)
@@ -101,7 +101,7 @@ def test_the_kernel_tells_user_and_groups() -> None:
 
 
 @pytest.mark.parametrize("mask", [0o000, 0o077])
-def test_a_socket_is_open_to_those_who_may_do_something_there_whatever_the_umask(tmp_path: Path, mask: int) -> None:
+def test_socket_mode_does_not_depend_on_the_umask(tmp_path: Path, mask: int) -> None:
     async def body() -> int:
         async def nobody_comes(_: unix_sockets.Connection) -> None: ...
 
@@ -116,20 +116,20 @@ def test_a_socket_is_open_to_those_who_may_do_something_there_whatever_the_umask
         os.umask(before)
 
 
-def test_words_for_a_refusal_name_those_who_may() -> None:
+def test_denial_message_lists_the_permitted_users() -> None:
     assert describe_permitted_users(Privilege.STOP_NODE) == "root and the daemons' user"
     assert may_enter(ClientCategory.MEMBER, AccessPoint.HEARTBEAT)
     assert not may_enter(ClientCategory.OTHER, AccessPoint.HEARTBEAT)
     assert not may(ClientCategory.LISTED, Privilege.WRITE), "without asking the lists"
 
 
-def test_the_page_has_no_word_of_a_door_that_is_gone() -> None:
+def test_manual_mentions_only_existing_sockets() -> None:
     named = set(re.findall(r"`([\w-]+\.socket)`", PAGE.read_text(encoding="utf-8")))
     of_the_console = {"console.socket"}  # it lets in to pages, not to a daemon
     assert named - of_the_console <= {door.value for door in AccessPoint}
 
 
-def test_a_door_that_is_closed_waits_for_nobody_and_keeps_its_name(tmp_path):
+def test_closing_a_server_keeps_open_connections_and_the_socket_file(tmp_path):
     async def body():
         inside = asyncio.Event()
 
