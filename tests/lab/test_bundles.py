@@ -238,9 +238,8 @@ def test_verify_reports_programs_missing_from_an_image(make_cluster: ClusterMake
         lines += f"primitive in-{name} ocf:heartbeat:Dummy\n"
         lines += f"bundle {name} podman image=localhost/{name}:1 primitive in-{name}\n"
     done = node.run(["crm", "configure"], stdin=f"{lines}verify\nrefresh\n")
-    assert re.findall(r"localhost/(\w+):1 lacks programs that resource agents need: add (.*) to the image", done.stdout + done.stderr) == [
-        ("poor", "awk, ps"), ("bare", "sh"),
-    ]  # fmt: skip
+    warning = r"localhost/(\w+):1 lacks programs that resource agents need: add (.*) to the image"
+    assert re.findall(warning, done.stdout + done.stderr) == [("poor", "awk, ps"), ("bare", "sh")]
 
 
 DATABASE = "172.16.20.101"

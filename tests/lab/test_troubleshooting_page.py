@@ -52,7 +52,7 @@ def diagnose(site: BareSite) -> None:
         (block("troubleshooting.md", "## A node does not join"), "hears"),
         (block("troubleshooting.md", "## No quorum"), "n3 member"),
         (block("troubleshooting.md", "## The configuration is rejected"), ""),
-        (block("troubleshooting.md", "List the conflicting copies"), "no conflicting copies"),
+        (block("troubleshooting.md", "List the conflicting copies"), "n3: done"),
     ):
         assert expected in site.do(example.text, dc)
 
