@@ -1,4 +1,4 @@
-"""What the tests of both adoption pages do and expect alike."""
+"""Steps and checks shared by the tests of migrating from Pacemaker and from Heartbeat."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,7 +12,7 @@ ADDRESS = "172.16.20.80"
 
 @contextmanager
 def page_is_never_away(site: Site) -> Iterator[None]:
-    """A client asks for the page all the time."""
+    """Request the web page continuously, and assert that the downtime is less than three seconds."""
     with site.client(ADDRESS) as probe:
         since = boottime_ms()
         site.wait("the page is there", lambda: probe.answering("page", since))
@@ -23,7 +23,7 @@ def page_is_never_away(site: Site) -> Iterator[None]:
 
 
 def outlives_a_power_cut_and_a_reboot(site: Site, last: str) -> None:
-    """`last`: the resource that is started last."""
+    """Check failover after a power cut and after a reboot. `last` is the resource that starts last."""
     with site.client(ADDRESS) as probe:
         for go_down in (site.power_cut, lambda name: site.power_off(name, "systemctl reboot")):
             serving = site.wait_running(last)
@@ -40,6 +40,6 @@ def outlives_a_power_cut_and_a_reboot(site: Site, last: str) -> None:
 
 
 def agree_to(site: Site, commands: list[str], name: str) -> str:
-    """Type the one command on a node, and say yes."""
+    """Run a single command on a node's terminal and confirm its prompt."""
     (command,) = commands
     return site.typed(command, name, ["y"])

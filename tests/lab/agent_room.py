@@ -1,7 +1,7 @@
-"""A small machine for tests of agents: own mounts, network and processes, none of which outlives the test.
+"""A sandbox for agent tests, with mount, network and PID namespaces that are removed after the test.
 
-The agent ends processes: here it sees, and can reach, none but those of the test. Two of them have nothing to do with
-any mount; a stop that ends one of these has failed, whatever it returns.
+Agents kill processes, and in the sandbox they can reach only the test's own. Two bystander processes use no test mount.
+The test fails if an agent kills either of them.
 """
 
 import os
@@ -27,19 +27,19 @@ from ocf.lib import block_devices
 block_devices.INITIAL_PID_NAMESPACE = os.readlink("/proc/self/ns/pid")
 sys.exit(agent.main(importlib.import_module(sys.argv.pop(1)).AGENT, sys.argv))
 """
-"""An agent of ours, told that this is a machine and no container: nobody else has its disks."""
+"""Runs a built-in agent as if the sandbox were a whole machine, so that no outside process can be using its disks."""
 
 
 IN_ITS_OWN = ("unshare", "--mount", "--propagation", "private")
-"""Before a command: it has a mount namespace of its own."""
+"""A prefix that runs a command in its own mount namespace."""
 MAKERS = {"ext4": "e2fsprogs", "xfs": "xfsprogs", "btrfs": "btrfs-progs"}
-"""The Debian packages that make each kind of filesystem."""
+"""The Debian package that provides mkfs for each filesystem type."""
 STAND = "echo ready; exec sleep 1000"
-"""The end of a command that stays where it is."""
+"""Shell commands that print `ready` and then keep the process alive."""
 
 
 class Result(NamedTuple):
-    """How an action ended."""
+    """The exit code and exit reason of an agent action."""
 
     code: int
     reason: str
@@ -47,7 +47,7 @@ class Result(NamedTuple):
 
 @dataclass
 class Room:
-    """The namespaces, by the process that holds them, and a directory for what the test mounts."""
+    """A sandbox: a directory for the test's mounts, and the PID of the process that holds the namespaces."""
 
     path: Path
     holder: int
@@ -59,18 +59,18 @@ class Room:
         return self.path / "mnt"
 
     def run(self, command: str) -> str:
-        """What a shell command prints here."""
+        """Run a shell command in the sandbox and return its output."""
         words = [*self.enter(), "sh", "-ec", command]
         done = subprocess.run(words, capture_output=True, text=True, timeout=HANGS_S, check=False, cwd="/")
         assert done.returncode == 0, done.stderr
         return done.stdout
 
     def kill(self, pid: int | str) -> None:
-        """End a process, and wait until it has ended: it is there for a moment after the signal."""
+        """Kill a process and wait until it has exited."""
         self.run(f"kill -KILL {pid}; while ps -o stat= -p {pid} | grep -q '^[^Z]'; do :; done")
 
     def user(self, command: str, *prefix: str) -> "subprocess.Popen[str]":
-        """A process here that prints `ready` when it has begun; it is ended with the room at the latest."""
+        """Start a process in the sandbox and wait until it prints `ready`. Closing the sandbox kills it."""
         words = [*self.enter(), *prefix, "sh", "-ec", command]
         process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, cwd="/")
         self.users.append(process)
@@ -87,7 +87,7 @@ class Room:
         within: tuple[str, ...] = (),
         **more: str,
     ) -> Result:
-        """One action of an agent; `more` are variables, with its `type` and the `timeout` in ms among them."""
+        """Run an agent action. `more` holds the agent's `type`, the `timeout` in ms, and environment variables."""
         kind = more.pop("type", "Filesystem")
         environ = {
             "PATH": os.environ["PATH"],
@@ -96,7 +96,7 @@ class Room:
             "OCF_ROOT": "/usr/lib/ocf",
             "OCF_RESOURCE_INSTANCE": "fs",
             "HA_RSCTMP": str(self.path / "state"),
-            # what mount(8) remembers of other tests' disks, where no udev keeps links to them
+            # Without udev, mount(8) would find other tests' disks in the shared blkid cache.
             "BLKID_FILE": str(self.path / "blkid.tab"),
             "OCF_RESKEY_CRM_meta_timeout": more.pop("timeout", "20000"),
             **{f"OCF_RESKEY_{name}": value for name, value in parameters.items()},
@@ -115,11 +115,11 @@ class Room:
         return Result(done.returncode, reasons[-1].partition(":")[2] if reasons else "")
 
     def mounts(self) -> list[str]:
-        """Where something is mounted below the room's directory."""
+        """Return the mount points below the sandbox's directory."""
         return self.run(f"awk '{{print $5}}' /proc/self/mountinfo | grep {self.path}/ || true").split()
 
     def image(self, name: str = "disk.img", kind: str = "ext4", size: str = "16M") -> str:
-        """A file with an empty filesystem."""
+        """Create an image file with an empty filesystem and return its path."""
         if shutil.which(f"mkfs.{kind}") is None:
             pytest.skip(f"mkfs.{kind} is missing (Debian: {MAKERS[kind]})")
         path = self.path / name
@@ -127,12 +127,12 @@ class Room:
         return str(path)
 
     def enter(self) -> list[str]:
-        """Before a command: it runs here."""
+        """Return a prefix that runs a command in the sandbox."""
         return ["nsenter", "--target", str(self.holder), "--mount", "--pid", "--net", "--"]
 
 
 def _free_loop_devices(path: Path) -> None:
-    """Those of images below this directory, which a test that failed may have left."""
+    """Detach the loop devices of images below `path`, which a failed test may have left attached."""
     words = ["losetup", "--list", "--noheadings", "--output", "NAME,BACK-FILE"]
     for line in subprocess.run(words, capture_output=True, text=True, check=True).stdout.splitlines():
         device, _, image = line.partition(" ")
@@ -142,7 +142,7 @@ def _free_loop_devices(path: Path) -> None:
 
 @contextmanager
 def room(path: Path) -> Iterator[Room]:
-    """Open one; at the end its processes are killed, and its mounts and loop devices go with the last of them."""
+    """Create a sandbox. On exit, kill its processes and release its mounts and loop devices."""
     (path / "mnt").mkdir()
     words = ["unshare", "--pid", "--fork", "--kill-child", "--net", "--mount", "--propagation", "private"]
     with subprocess.Popen([*words, "--mount-proc", "sh", "-c", STAND], stdout=subprocess.PIPE, text=True) as outside:

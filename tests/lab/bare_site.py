@@ -1,4 +1,4 @@
-"""Nodes n1, n2, … without systemd, which `init` and `join` make a cluster: for procedures that need no unit to run."""
+"""A cluster without systemd, created with `init` and `join`, for procedures that need no units."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -12,22 +12,22 @@ from tests.lab.debian_site import DEADTIME_S, join_line, wait_asking
 from tests.lab.wizard_pages import Page
 
 _LOOK_S = 1.0
-"""Each look is a command on a node, and the nodes need the processors."""
+"""The polling interval. Each poll runs a command that competes with the nodes for CPU time."""
 
 
 class BareSite:
-    """Commands that name no node are typed on the first one that is on."""
+    """Nodes n1, n2 and so on. By default, commands run on the first node that is powered on."""
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
         self.names = list(lab.nodes)
 
     def do(self, script: str, on: str = "", *, stdin: str = "") -> str:
-        """Have root's shell run commands that all have to succeed; returns all that they say."""
+        """Run a script as root and return its combined output. Every command must succeed."""
         return self.lab[on or self._first()].run(["bash", "-ec", f"exec 2>&1\n{script}"], stdin=stdin).stdout
 
     def ask(self, script: str, on: str = "") -> str:
-        """All that a command says, whether it succeeds or not."""
+        """Run a script and return its combined output, ignoring the exit code."""
         return self.lab[on or self._first()].run(["bash", "-c", f"exec 2>&1\n{script}"], check=False).stdout
 
     def _first(self) -> str:
@@ -41,16 +41,16 @@ class BareSite:
         self.wait_online()
 
     def add_power_switch(self, more: str = "") -> None:
-        """The device `power`, which resets nodes."""
+        """Configure the fence device `power`."""
         switch = f"socket={self.lab.directory}/power pcmk_host_list='{' '.join(self.names)}'"
         self.do(f"crm configure primitive power stonith:fence_lab {switch} {more}")
 
     def wait(self, what: str, holds: Callable[[], object]) -> None:
-        """Until it holds; the error has the status and the nodes' last words."""
+        """Wait for a condition. On timeout, the error includes the cluster status and the end of each log."""
         wait_asking(self.lab, self.ask, what, holds, _LOOK_S)
 
     def says(self, line: str, *words: str, on: str = "") -> None:
-        """Wait until a command says all of this."""
+        """Wait until a command's output contains all of `words`."""
         self.wait(f"'{line}' says {words}", lambda: all(map(self.ask(line, on).__contains__, words)))
 
     def wait_online(self) -> None:
@@ -65,7 +65,7 @@ class BareSite:
 
 
 def follow(site: BareSite, told: Page) -> None:
-    """Do what a wizard's page says, but for its packages."""
+    """Follow a wizard's instructions, except for installing packages."""
     for nodes, commands in told.steps:
         for name in site.names if nodes == "each" else site.names[:1]:
             site.do(commands, name)
@@ -75,7 +75,10 @@ def follow(site: BareSite, told: Page) -> None:
 
 @contextmanager
 def machines(count: int, *packages: str) -> Iterator[BareSite]:
-    """Booted nodes. Afterwards no `ocf:lab:Logged` may have been active twice. Skips where something is missing."""
+    """Yield booted nodes, or skip the test if a prerequisite is missing.
+
+    On exit, assert that no `ocf:lab:Logged` resource was active on two nodes at once.
+    """
     missing = [name for name in packages if not list(Path("/var/lib/dpkg/info").glob(f"{name}.list"))]
     if reason := f"needs Debian's {', '.join(missing)}" if missing else available():
         pytest.skip(reason)

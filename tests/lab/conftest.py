@@ -1,4 +1,4 @@
-"""Clusters of the namespace lab for tests: resources that keep a journal, and a fence device that cuts the power."""
+"""Fixtures for lab clusters, whose resources record their actions in a journal and whose fence device cuts power."""
 
 import os
 import subprocess
@@ -23,11 +23,11 @@ from tests.run import ROOT
 KEYS = "auth 1\n1 sha256 a-secret-of-the-lab\n"
 RESOURCES = ("one", "two", "three", "four")
 INITDEAD_S = 15
-"""Who has not come up by then is taken for dead: long, as several clusters of tests may start at once."""
+"""How long to wait for other nodes at startup. It is generous because several test clusters may start at once."""
 
 
 def ha_cf(names: list[str], *, initdead: int = INITDEAD_S, extra: str = "") -> str:
-    """The messaging layer of the tests: a heartbeat every 200 ms, dead after one second."""
+    """Return an ha.cf with a heartbeat interval of 200 ms and a deadtime of one second."""
     return (
         "logfile /var/log/ha-log\nkeepalive 200ms\nwarntime 500ms\ndeadtime 1\n"
         f"initdead {initdead}\nudpport 694\nbcast eth0\nauto_failback on\n{extra}node {' '.join(names)}\n"
@@ -35,7 +35,7 @@ def ha_cf(names: list[str], *, initdead: int = INITDEAD_S, extra: str = "") -> s
 
 
 def logged(name: str, lab: Lab, *, interval: str = "1s", timeout: str = "10s") -> str:
-    """A primitive of the lab's agent."""
+    """Return the XML of an `ocf:lab:Logged` primitive."""
     return (
         f'<primitive id="{name}" class="ocf" provider="lab" type="Logged">'
         f'<instance_attributes id="{name}-ia"><nvpair id="{name}-lab" name="lab" value="{lab.directory}"/>'
@@ -46,7 +46,7 @@ def logged(name: str, lab: Lab, *, interval: str = "1s", timeout: str = "10s") -
 
 
 def cib(lab: Lab, *, fencing: bool, first: str) -> str:
-    """A group of two resources that prefers node `first`, and two single ones, one after the other."""
+    """Return a CIB with a group of two resources that prefers node `first`, and two ordered primitives."""
     names = list(lab.nodes)
     device = (
         '<primitive id="power" class="stonith" type="fence_lab"><instance_attributes id="power-ia">'
@@ -73,7 +73,7 @@ def cib(lab: Lab, *, fencing: bool, first: str) -> str:
 
 
 class TestCluster:
-    """A lab with a running cluster, watched from every node that is on."""
+    """A lab cluster whose status can be observed from any running node."""
 
     __test__ = False
 
@@ -83,13 +83,13 @@ class TestCluster:
         self._observers: dict[str, Observer] = {}
 
     def observer(self, name: str) -> Observer:
-        """A watch on one node, made at its first use."""
+        """Return a node's status observer, creating it on first use."""
         if name not in self._observers:
             self._observers[name] = Observer(lambda: self.lab[name].directories())
         return self._observers[name]
 
     def wait(self, what: str, condition: Callable[[StatusSample], bool], *, on: str, since: int = 0) -> StatusSample:
-        """Wait until a node's view of the cluster meets a condition; its log comes with the error."""
+        """Wait until the status on a node meets a condition. On timeout, the error includes the node's log."""
         try:
             return self.observer(on).wait(what, condition, since, HANGS_S)
         except TimeoutError as error:
@@ -107,7 +107,7 @@ class TestCluster:
         )
 
     def close(self) -> None:
-        """Stop watching."""
+        """Close all observers."""
         for observer in self._observers.values():
             observer.close()
 
@@ -116,7 +116,7 @@ ClusterMaker = Callable[..., TestCluster]
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """A test with the marker `both_engines` runs on each. With `seconds`, its run on Corosync is a long one."""
+    """Run tests marked `both_engines` on each cluster stack. With `seconds`, mark the Corosync run as long."""
     marker = metafunc.definition.get_closest_marker("both_engines")
     if marker is not None:
         long = [pytest.mark.long(watches=("heartbeat/corosync/",), **marker.kwargs)] if marker.kwargs else []
@@ -125,7 +125,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.fixture(autouse=True)
 def lab_engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Engine:
-    """That of the labs which this test makes."""
+    """Select the cluster stack for the labs that this test creates."""
     if hasattr(request, "param"):
         monkeypatch.setenv(corosync.ENGINE_VARIABLE, request.param)
     return corosync.usual_engine()
@@ -141,9 +141,9 @@ def nodes_run_this_checkout() -> None:
 
 @pytest.fixture(scope="session")
 def kept_inputs(tmp_path_factory: pytest.TempPathFactory) -> KeptInputs:
-    """The inputs that the policy engines of all tests kept, for `test_written_inputs`.
+    """Return the collection of scheduler inputs from all tests, which `test_written_inputs` checks.
 
-    `./run test` names a directory for them, since it runs the tests that write them in several processes.
+    `./run test` supplies a shared directory, because it runs the tests in several processes.
     """
     return KeptInputs(Path(os.environ.get("PACEKEEPER_KEPT_INPUTS") or tmp_path_factory.getbasetemp() / "inputs"))
 
@@ -166,7 +166,7 @@ def labs_are_examined(request: pytest.FixtureRequest, monkeypatch: pytest.Monkey
 
 @pytest.fixture(scope="session")
 def released_commands(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The commands of the released version, for a node's `commands`."""
+    """Install the first release and return its command directory, for use as a node's `commands`."""
     try:
         return released.make(tmp_path_factory.mktemp("released"))
     except released.NotInHistory as error:
@@ -175,7 +175,7 @@ def released_commands(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @contextmanager
 def clusters() -> Iterator[ClusterMaker]:
-    """A function that makes a running cluster; afterwards no resource may ever have been active twice."""
+    """Yield a cluster factory. On exit, assert that no resource was active on two nodes at once."""
     reason = available()
     if reason:
         pytest.skip(f"the lab cannot run here: {reason}")

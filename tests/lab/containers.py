@@ -1,4 +1,4 @@
-"""Podman for the tests of the lab."""
+"""Container helpers for lab tests."""
 
 import subprocess
 from pathlib import Path
@@ -26,7 +26,7 @@ def require_podman() -> None:
 
 
 def download(directory: Path, *packages: str) -> None:
-    """Debian's, without installing them."""
+    """Download Debian packages without installing them. Skip the test if the download fails."""
     done = subprocess.run(
         ["apt-get", "download", *packages], cwd=directory, capture_output=True, text=True, check=False
     )

@@ -1,4 +1,4 @@
-"""Says more in a group than Corosync's queue holds, while that stands still. Prints what came of it."""
+"""Overflow the send queue of a paused Corosync, and print whether all messages later arrive in order."""
 
 # ruff: noqa: T201
 

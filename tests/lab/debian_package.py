@@ -1,4 +1,4 @@
-"""Our Debian package of what is installed here, made once for all tests and runs that have the same sources."""
+"""Build Pacekeeper packages for tests, and cache them across runs that have the same sources."""
 
 import fcntl
 import hashlib
@@ -21,29 +21,29 @@ from tests.lab import released
 from tests.run import ROOT
 
 RELEASED = "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd"
-"""The newest commit that is released."""
+"""The released commit that the package upgrade tests start from."""
 KEPT = ROOT / "build/packages"
 KEPT_MAX = 4
 SOURCES = re.findall(r'(?m)^sources="(.*)"', (ROOT / "run").read_text())[0].split()
 PYTHON = Path(f"/usr/bin/python3.{sys.version_info.minor}")
-"""That which the packages need."""
+"""The interpreter that the packages depend on."""
 
 
 @cache
 def current() -> Path:
-    """The package of today's code."""
+    """Return the Debian package of this checkout."""
     return kept(_digest(), _build_checkout)
 
 
 @cache
 def as_rpm() -> Path:
-    """The RPM of today's code."""
+    """Return the RPM of this checkout."""
     return kept(f"{_digest()}-rpm", lambda directory: _build_checkout(directory, "--rpm"))
 
 
 @cache
 def interpreter() -> Path:
-    """The running Python as a package that has it at `PYTHON`: for nodes of a distribution that has another one."""
+    """Return a package that installs the running Python at `PYTHON`, for distributions with another version."""
     return kept(f"python-{platform.python_version()}", _pack_interpreter)
 
 
@@ -63,7 +63,7 @@ def _pack_interpreter(directory: Path) -> None:
 
 
 def of_release() -> Path:
-    """The package of the newest released commit, made as its own sources make it. Skips without the history."""
+    """Return the package of `RELEASED`, built with its own scripts. Skip the test if Git lacks the commit."""
     try:
         return kept(RELEASED, _build_release)
     except released.NotInHistory as error:
@@ -71,7 +71,7 @@ def of_release() -> Path:
 
 
 def following() -> Path:
-    """Today's code as a later version, which has a folder of its own: for what no release has yet."""
+    """Return this checkout's package relabelled as a later version, to test upgrades from the current code."""
     package = current()
     return kept(f"{_digest()}-following", lambda directory: _repack(package, directory))
 
@@ -81,7 +81,7 @@ def _repack(package: Path, directory: Path) -> None:
         root = Path(name, "root")
         subprocess.run(["dpkg-deb", "--raw-extract", package, root], check=True)
         (old,) = re.findall(r"(?m)^version=(.*)", (root / "DEBIAN/postinst").read_text())
-        new = f"{old[:-4]}next"  # of the same length: it stands in compiled files too
+        new = f"{old[:-4]}next"  # same length, because compiled files contain it too
         for path in root.rglob("*"):
             if path.is_symlink() and old in (target := str(path.readlink())):
                 path.unlink()
@@ -111,7 +111,7 @@ def _build_checkout(directory: Path, *options: str) -> None:
 
 
 def build(python: Path, source: Path, directory: Path, *options: str) -> None:
-    """Make the package of the environment of this interpreter, as the checkout `source` does it."""
+    """Package the environment of `python` with the build script in `source`."""
     earlier = source / "debian/build.py"
     command = [python, "-I", earlier if earlier.exists() else source / "packages", directory, *options]
     environment = os.environ | {"PYTHON": PYTHON.name}
@@ -120,7 +120,7 @@ def build(python: Path, source: Path, directory: Path, *options: str) -> None:
 
 
 def kept(name: str, make: Callable[[Path], None]) -> Path:
-    """The package that is kept under a name; where there is none, `make` writes it into the directory that it gets."""
+    """Return the cached package `name`. If it is missing, call `make` to build it in a new directory."""
     KEPT.mkdir(parents=True, exist_ok=True)
     with (KEPT / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -137,7 +137,7 @@ def kept(name: str, make: Callable[[Path], None]) -> Path:
 
 
 def fetch(directory: Path, *names: str, backports: bool = False) -> None:
-    """Put Debian's packages, and what they miss on this machine, into a new directory. Skips without a mirror."""
+    """Download Debian packages and their missing dependencies into a new directory. Skip the test on failure."""
     with tempfile.TemporaryDirectory() as work:
         apt = ["apt-get", "-qq", "-o", f"Dir::Cache={work}", "-o", "Debug::NoLocking=1"]
         commands = []
@@ -161,7 +161,7 @@ def fetch(directory: Path, *names: str, backports: bool = False) -> None:
 
 
 def _digest() -> str:
-    """Of all that goes into the package; what it needs of others counts by name and version."""
+    """Return a hash of the package's source files and of the names and versions of its dependencies."""
     installed = Path(sysconfig.get_path("purelib"))
     digest = hashlib.sha256(" ".join([sys.version, *sorted(p.name for p in installed.glob("*.dist-info"))]).encode())
     for path in sorted(path for name in (*SOURCES, "packages") for path in (ROOT / name, *(ROOT / name).rglob("*"))):

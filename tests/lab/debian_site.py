@@ -1,4 +1,4 @@
-"""Machines as people have them: a real systemd, Debian's packages as they come, our package, `init` and `join`."""
+"""Realistic test machines with systemd, unmodified Debian packages and the Pacekeeper package."""
 
 import os
 import shutil
@@ -23,11 +23,11 @@ from tests.manual import Block
 from tests.run import ROOT
 
 DEADTIME_S = 12
-"""That of `crm cluster init` is for machines that have their processors to themselves."""
+"""Longer than the default of `crm cluster init`, which assumes dedicated CPUs."""
 _LOOK_S = 0.3
-"""Each look is a command on a node, and the nodes need the processors."""
+"""The polling interval. Each poll runs a command that competes with the nodes for CPU time."""
 _AS_INSTALLED = "rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update"
-"""Images for containers let packages start nothing; the index of manual pages takes longer than a whole test."""
+"""Lets packages start services, which container images prevent, and disables the slow man-db update."""
 
 _SSH = """\
 install -d -m 700 .ssh; cp /lab/id_rsa .ssh; cp /lab/id_rsa.pub .ssh/authorized_keys
@@ -36,7 +36,7 @@ echo 'StrictHostKeyChecking accept-new' >.ssh/config
 
 
 class Site:
-    """Nodes are named node1, node2, …; commands that name no node are typed on the first one that is on."""
+    """Nodes node1, node2 and so on. By default, commands run on the first node that is powered on."""
 
     def __init__(self, lab: Lab, packages: Sequence[str], units: Mapping[str, str | None]) -> None:
         self.lab = lab
@@ -63,22 +63,22 @@ class Site:
     # -- typing ------------------------------------------------------------------------------------------------------
 
     def do(self, what: str | Block, on: str = "", *, stdin: str = "") -> str:
-        """Have root's shell run a script or the commands of a block, which all have to succeed; returns the output."""
+        """Run a script or a block from the manual as root and return its output. Every command must succeed."""
         script = what if isinstance(what, str) else "\n".join(what.commands)
         environment = {"HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
         return self._node(on).run(["bash", "-ec", f"cd\n{script}"], stdin=stdin, env=environment).stdout
 
     def everywhere(self, what: str | Block, names: Iterable[str] = ()) -> list[str]:
-        """The same on all nodes at once, or on these."""
+        """Run `do` in parallel on the given nodes, or on all nodes."""
         with ThreadPoolExecutor() as pool:
             return list(pool.map(lambda name: self.do(what, name), names or self.names))
 
     def ask(self, line: str, on: str = "") -> str:
-        """All that a command says, whether it succeeds or not."""
+        """Run a command and return its combined output, ignoring the exit code."""
         return self._node(on).run(["bash", "-c", f"exec 2>&1\n{line}"], check=False).stdout
 
     def typed(self, line: str, on: str = "", answers: Sequence[str] = ("",) * 4) -> str:
-        """What a command that has to succeed prints on a terminal, with these answers typed ahead."""
+        """Run a command on a terminal with `answers` typed ahead, and return its output. It must succeed."""
         node = self._node(on)
         command = node.command(["sh", "-c", line])
         terminal = pexpect.spawn(command[0], command[1:], env={**os.environ, **node.environment()}, encoding="utf-8")
@@ -89,7 +89,7 @@ class Site:
         return terminal.before
 
     def configure(self, lines: str | Block) -> str:
-        """Enter lines in `crm configure`, and commit them; returns what it says, warnings too."""
+        """Load and commit `crm configure` lines. Return the output, including warnings."""
         return self.do("crm configure load update - 2>&1", stdin=lines if isinstance(lines, str) else lines.text)
 
     def _node(self, name: str) -> SystemdNode:
@@ -98,27 +98,27 @@ class Site:
     # -- a cluster ---------------------------------------------------------------------------------------------------
 
     def bring(self, file: Path) -> str:
-        """Make a file known to all nodes; returns its path there."""
+        """Copy a file to the shared directory and return its path on the nodes."""
         shutil.copy(file, self.lab.directory)
         return f"/lab/{file.name}"
 
     def allow_ssh(self) -> None:
-        """Let root reach all machines from each, which takes openssh-server among their `packages`."""
+        """Allow root to use ssh between all nodes. `packages` must include openssh-server."""
         self.do("ssh-keygen -q -t rsa -b 2048 -N '' -f /lab/id_rsa")
         self.everywhere(_SSH)
 
     def install(self, names: Iterable[str] = (), package: Path | None = None) -> None:
-        """Install our package, and the Python of the tests where that is not the distribution's."""
+        """Install the Pacekeeper package, and the tests' Python if the distribution has another version."""
         if not debian_package.PYTHON.exists():
             self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(debian_package.interpreter())}", names)
         self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(package or debian_package.current())}", names)
 
     def form(self, names: Sequence[str] = (), *, fencing: bool = True, engine: str = "") -> None:
-        """`crm cluster init` and `join`. The device `power` resets nodes; without `fencing` nothing is said of that."""
+        """Create a cluster with `init` and `join`. With `fencing`, also configure the fence device `power`."""
         first, *others = names or self.names
         chosen = f" --engine {engine}" if engine else ""
         self.do(f"pacekeeper crm cluster init -y{chosen}; crm cluster add --withdraw", first)
-        if engine != "corosync":  # whose times are long enough
+        if engine != "corosync":  # Corosync's default timeouts are long enough
             self.be_patient(first)
         for name in others:
             self.do(f"pacekeeper {join_line(self.do('crm cluster add', first))} -y", name)
@@ -130,7 +130,7 @@ class Site:
             )
 
     def be_patient(self, *names: str) -> None:
-        """Restart these nodes, or all, with the times of a machine that has other things to do."""
+        """Restart the given nodes, or all nodes, with timeouts that tolerate a busy host."""
         times = f"s/^deadtime .*/deadtime {DEADTIME_S}/; s/^warntime .*/warntime 6/; s/^keepalive .*/keepalive 1/"
         for name in names or self.names:
             self.do(f"sed -i '{times}; s/^initdead .*/initdead 60/' /etc/ha.d/ha.cf; systemctl restart heartbeat", name)
@@ -139,24 +139,24 @@ class Site:
     # -- waiting -----------------------------------------------------------------------------------------------------
 
     def wait(self, what: str, holds: Callable[[], object]) -> None:
-        """Until it holds; the error has the status and the nodes' last words."""
+        """Wait for a condition. On timeout, the error includes the cluster status and the end of each log."""
         wait_asking(self.lab, self.ask, what, holds, _LOOK_S)
 
     def says(self, line: str, *words: str, on: str = "") -> None:
-        """Wait until a command says all of this."""
+        """Wait until a command's output contains all of `words`."""
         self.wait(f"'{line}' says {words}", lambda: all(map(self.ask(line, on).__contains__, words)))
 
     def wait_online(self, *names: str, on: str = "") -> None:
-        """Until just these nodes are online, or all."""
+        """Wait until exactly the given nodes, or all nodes, are online."""
         self.says("crm_mon -1", f"Online: [ {' '.join(sorted(names or self.names))} ]", on=on)
 
     def where(self, resource: str, on: str = "") -> list[str]:
-        """The nodes on which the cluster says that it runs."""
+        """Return the nodes on which the cluster reports the resource as running."""
         lines = self.ask(f"crm_resource --locate -r {resource}", on).splitlines()
         return sorted(line.partition("is running on: ")[2].split()[0] for line in lines if "is running on: " in line)
 
     def wait_running(self, resource: str, *, but_on: str = "", on: str = "") -> str:
-        """Until it runs, and not on that node; returns where."""
+        """Wait until the resource runs on a node other than `but_on`, and return that node."""
         found: list[str] = []
 
         def runs() -> bool:
@@ -167,13 +167,13 @@ class Site:
         return found[0]
 
     def settle(self, on: str = "") -> None:
-        """Until the cluster has nothing left to do."""
+        """Wait until the cluster is idle."""
         self.do(f"crm cluster wait_for_startup {HANGS_S:.0f}", on)
 
     # -- power -------------------------------------------------------------------------------------------------------
 
     def boot(self, *names: str) -> None:
-        """Switch these on, or all, and wait until their systemd takes orders."""
+        """Power on the given nodes, or all nodes, and wait until systemd responds."""
         for name in names or self.names:
             if not self[name].is_on:
                 self[name].boot()
@@ -182,27 +182,27 @@ class Site:
             self.do(_AS_INSTALLED, name)
 
     def power_off(self, name: str, command: str = "systemctl poweroff") -> None:
-        """Shut a node down, until its process 1 has ended."""
+        """Shut a node down and wait until its PID 1 has exited."""
         self.ask(command, name)
         self.wait(f"{name} is off", lambda: not self[name].is_on)
         self.lab.power_cut(name)
 
     def reboot(self, name: str) -> None:
-        """`systemctl reboot`, until its systemd takes orders again."""
+        """Run `systemctl reboot` and wait until systemd responds again."""
         self.power_off(name, "systemctl reboot")
         self.boot(name)
 
     def power_cut(self, name: str) -> None:
-        """Pull its plug. A device that resets it switches it on again."""
+        """Cut a node's power. A reset by the fence device powers it on again."""
         self.lab.power_cut(name)
 
     def replace(self, name: str) -> None:
-        """Put a fresh machine of the same name and address in a node's place; it is off."""
+        """Replace a node with a new, powered-off machine that has the same name and address."""
         self.power_cut(name)
         node = self[name]
         given = ("/etc/hosts", "/etc/hostname", "/usr/sbin/fence_lab", "/usr/lib/ocf/resource.d/lab/Logged")
         by_the_lab = {path: (node.file(path).read_bytes(), node.file(path).stat().st_mode) for path in given}
-        old_disk = Path(tempfile.mkdtemp(dir=node.directory))  # removing it would leave the others time to reset it
+        old_disk = Path(tempfile.mkdtemp(dir=node.directory))  # a slow deletion would race with fencing
         for folder in ("own", "work", "units"):
             (node.directory / folder).rename(old_disk / folder)
         for path, (content, mode) in by_the_lab.items():
@@ -212,7 +212,7 @@ class Site:
         self._prepare(name)
 
     def add(self) -> str:
-        """One more fresh machine, booted; returns its name."""
+        """Add and boot a new machine, and return its name."""
         name = self.lab.add_node(f"node{len(self.names) + 1}").name
         self._prepare(name)
         self.boot(name)
@@ -222,7 +222,7 @@ class Site:
 
     @contextmanager
     def client(self, address: str, port: int = 80, closed_port: int | None = None) -> Iterator[Recording]:
-        """A client that asks all the time: see lab.probe, and lab.outage for what it has seen."""
+        """Run a client (`lab.probe`) that sends requests continuously, and yield the recording of its results."""
         if not self.lab.client.is_on:
             self.lab.client.boot()
         ports = [str(port), *([str(closed_port)] if closed_port else [])]
@@ -232,7 +232,7 @@ class Site:
 
 
 def wait_asking(lab: Lab, ask: Callable[[str], str], what: str, holds: Callable[[], object], pause_s: float) -> None:
-    """Look until it holds. An error gets the status, for which `ask` runs a command on a node that is on."""
+    """Poll until a condition holds. On failure, use `ask` to add the cluster status to the error."""
 
     def looked() -> bool:
         if holds():
@@ -249,7 +249,7 @@ def wait_asking(lab: Lab, ask: Callable[[str], str], what: str, holds: Callable[
 
 
 def join_line(said: str) -> str:
-    """The line for the next machine in what `init` or `add` printed."""
+    """Extract the join command from the output of `crm cluster init` or `crm cluster add`."""
     (line,) = (line.strip() for line in said.splitlines() if line.strip().startswith("crm cluster join "))
     return line
 
@@ -258,10 +258,10 @@ def join_line(said: str) -> str:
 def machines(
     count: int = 2, *, packages: Sequence[str] = (), units: Mapping[str, str | None] | None = None
 ) -> Iterator[Site]:
-    """Booted machines with nothing of ours. Afterwards no `ocf:lab:Logged` may ever have been active twice.
+    """Yield booted machines without Pacekeeper, or skip the test if a prerequisite is missing.
 
-    They have all packages of this machine; the units that `packages` enable are enabled, and no others. `units`: more
-    files below /etc/systemd/system. Skips the test where something is missing.
+    The machines have all of the host's packages, but only the units of `packages` are enabled. `units` holds additional
+    files for /etc/systemd/system. On exit, assert that no `ocf:lab:Logged` resource was active on two nodes at once.
     """
     missing = [name for name in ("dpkg", *packages) if not Path(f"/var/lib/dpkg/info/{name}.list").exists()]
     if reason := f"needs Debian's {', '.join(missing)}" if missing else unavailable():
@@ -282,7 +282,7 @@ def cluster(
     fencing: bool = True,
     engine: str = "",
 ) -> Iterator[Site]:
-    """`machines` that have our package and are a cluster."""
+    """Like `machines`, but also install Pacekeeper and create a cluster."""
     with machines(count, packages=packages, units=units) as site:
         site.install()
         site.form(fencing=fencing, engine=engine)

@@ -1,4 +1,4 @@
-"""A cluster of emulated machines. It is installed and formed in namespaces, at full speed, and then gets kernels."""
+"""A cluster of emulated machines. For speed, it is installed and created in namespaces before the emulators boot."""
 
 import re
 import shutil
@@ -23,7 +23,7 @@ from tests.manual import Block
 from tests.run import ROOT
 
 _POLL_S = 10
-"""Each look costs the machines seconds."""
+"""The polling interval. Each poll takes an emulated machine several seconds."""
 _UNITS = "/etc/systemd/system"
 _FILES = {
     "/etc/modules-load.d/watchdog.conf": "softdog\n",
@@ -42,9 +42,9 @@ _NOT_NEEDED = (
 
 
 class EmulatedSite:
-    """Nodes node1, node2, … at 192.0.2.1, …, that let root in from each other and have a watchdog; a `client`.
+    """Nodes node1, node2 and so on, with addresses from 192.0.2.1, and optionally a machine named `client`.
 
-    Their agent `fence_emulated` reaches `power`.
+    Each node has a watchdog and root ssh access to the others. The agent `fence_emulated` controls `power`.
     """
 
     def __init__(self, machines: Sequence[EmulatedMachine], power: PowerStrip) -> None:
@@ -56,23 +56,23 @@ class EmulatedSite:
         return self._machines[name]
 
     def do(self, what: str | Block, on: str, stdin: str = "") -> str:
-        """Have root's shell run commands, which all have to succeed; returns all that they say."""
+        """Run a script as root and return its combined output. Every command must succeed."""
         script = what if isinstance(what, str) else "\n".join(what.commands)
         done = self[on].run(f"exec 2>&1; set -e\n{script}", stdin)
         assert done.returncode == 0, f"{on}: {script}\n{done.stdout}"
         return done.stdout
 
     def everywhere(self, what: str | Block, names: Sequence[str] = ()) -> list[str]:
-        """The same on all nodes at once, or on these."""
+        """Run `do` in parallel on the given nodes, or on all nodes."""
         with ThreadPoolExecutor() as pool:
             return list(pool.map(lambda name: self.do(what, name), names or self.names))
 
     def ask(self, line: str, on: str) -> str:
-        """All that a command says, whether it succeeds or not."""
+        """Run a command and return its combined output, ignoring the exit code."""
         return self[on].run(f"exec 2>&1\n{line}").stdout
 
     def wait(self, what: str, holds: Callable[[], object], on: str) -> None:
-        """Until it holds; the error has what this node knows."""
+        """Wait for a condition. On timeout, the error includes the status and journal of node `on`."""
         deadline = time.monotonic() + SLOW_S
         while not holds():
             assert time.monotonic() < deadline, f"still not: {what}\n" + self.ask(
@@ -81,13 +81,13 @@ class EmulatedSite:
             time.sleep(_POLL_S)
 
     def says(self, line: str, *words: str, on: str) -> None:
-        """Wait until a command says all of this."""
+        """Wait until a command's output contains all of `words`."""
         self.wait(f"'{line}' says {words}", lambda: all(map(self.ask(line, on).__contains__, words)), on)
 
     def wait_online(self, on: str) -> None:
-        """Until all nodes are."""
+        """Wait until all nodes are online."""
         self.everywhere("until [ -S /run/systemd/private ]; do sleep 1; done")
-        self.everywhere("systemctl start multi-user.target")  # its end is that of the boot, and costs nothing
+        self.everywhere("systemctl start multi-user.target")  # waits for the boot without polling
         self.says("crm_mon -1", f"Online: [ {' '.join(self.names)} ]", on=on)
 
 
@@ -97,9 +97,10 @@ def emulated(
     disk_mb: int = 16, client: bool = False,
     before: Callable[[debian_site.Site], object] = lambda site: None, engine: str = "",
 ) -> Iterator[EmulatedSite]:  # fmt: skip
-    """Nodes that have just booted. `disks` are shared, of `own_disks` each node has one; all are empty.
+    """Yield newly booted emulated nodes, or skip the test if a prerequisite is missing.
 
-    `before`: what needs no kernel is done sooner there. Skips the test where something is missing.
+    `disks` names empty shared disks, and `own_disks` empty local disks of each node. `before` runs while the nodes are
+    still in namespaces, which is faster for steps that need no separate kernel.
     """
     if reason := unavailable():
         pytest.skip(reason)
@@ -145,7 +146,7 @@ def _form(
 
 
 def _take_files(source: SystemdNode, node: EmulatedMachine) -> None:
-    """What it has on top of this machine's. Of the units that the lab keeps from namespaces it gets what it needs."""
+    """Copy a namespace node's changed files to an emulated machine, and adapt its units to a separate kernel."""
     subprocess.run(["cp", "-a", *(source.file(name) for name in ("etc", "usr", "var")), node.files], check=True)
     shutil.rmtree(node.files / "etc/systemd/system", ignore_errors=True)
     for name in ("etc/ha.d", "var/lib/pacekeeper"):

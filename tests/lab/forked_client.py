@@ -1,5 +1,4 @@
-"""Another project's program on a node, forked from a process that has imported it: starting Python and importing take
-longer than most commands."""
+"""Run crmsh or pcs on a node from a fork server, because their imports take longer than most commands."""
 
 from __future__ import annotations
 
@@ -12,12 +11,12 @@ from typing import NamedTuple
 from lab.namespaces.node import Node
 
 PYTHON = "/usr/bin/python3"
-"""Debian's, for which Debian's packages are made."""
+"""The interpreter for which Debian's packages are installed."""
 IMPORTS = {
     "crm": "from crmsh import log; log.setup_logging(); from crmsh import main; log.setup_logging = lambda: None",
     "pcs": "import pcs.app",
 }
-"""What the programs' own scripts do before they look at their arguments. crmsh's log can be set up once only."""
+"""The initialisation that each program performs before parsing arguments. crmsh can set up logging only once."""
 SERVER = """
 import json, os, runpy, sys, tempfile, traceback
 path, imports = sys.argv[1:]
@@ -50,20 +49,19 @@ for line in sys.stdin:
 
 
 class Said(NamedTuple):
-    """What came of a command."""
+    """The exit code and combined output of a command."""
 
     code: int
     text: str
 
 
 class ForkedClient:
-    """Runs the program's unchanged script, each time in a process of its own."""
+    """Runs the program's unmodified script in a new process for each command."""
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
     def run(self, words: list[str]) -> Said:
-        """Enter one command."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         print(json.dumps(words), file=self._process.stdin, flush=True)
@@ -72,7 +70,7 @@ class ForkedClient:
 
 @contextmanager
 def forked_client(node: Node, program: str, path: str) -> Iterator[ForkedClient]:
-    """Import `program` on the node; its script lies at `path`."""
+    """Start a fork server on the node for `program`, whose script is at `path`."""
     with subprocess.Popen(
         node.command([PYTHON, "-c", SERVER, path, IMPORTS[program]]),
         stdin=subprocess.PIPE,

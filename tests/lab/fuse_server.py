@@ -1,9 +1,9 @@
-"""A file server that may die: mounts an empty FUSE filesystem and answers for it, or for nothing but its beginning.
+"""A mock file server that mounts an empty FUSE filesystem.
 
 usage: fuse_server.py DIRECTORY alive|dead
 
-It mounts `server:/export` as `fuse.lab`. To the kernel a process that does not answer is what a dead NFS server is:
-everything that touches the mount hangs. Message layout: linux/fuse.h, protocol 7.31.
+It mounts `server:/export` with type `fuse.lab`. With `dead`, it answers only the initial request, so every access hangs
+as it would with a dead NFS server. The message layout is from linux/fuse.h, protocol 7.31.
 """
 
 import ctypes

@@ -1,6 +1,6 @@
-"""What the policy engines of the lab's clusters were given: collected before a lab is thrown away, and compared later.
+"""Collect the scheduler inputs of lab clusters and compare the resulting transitions with Pacemaker's.
 
-Each input is also decided by the installed Pacemaker; the graphs must be the same, but for what its version explains.
+The transition graphs must match, except for known differences of the installed Pacemaker version.
 """
 
 from __future__ import annotations
@@ -18,34 +18,34 @@ from tests.differential.decisions import Refused
 from tests.differential.search import describe, disagreement
 
 DECISIONS = frozenset({"scores", "actions", "edges", "summary", "steps"})
-"""What must be the same; how a status is worded is another matter."""
+"""The parts of the result that must match. The status text may differ."""
 PEER_FEATURES = "3.16.1"
 PEER_SCHEMA, NEWER_SCHEMAS = "pacemaker-3.9", ("pacemaker-3.10", "pacemaker-4.0")
-"""Pacemaker refuses what a newer one wrote, though nothing in it is new."""
+"""Pacemaker rejects a document that names a newer schema, even if it uses no new features."""
 _VOLATILE = ("last-rc-change", "exec-time", "queue-time", "call-id", "transition-key", "transition-magic", "last-run")
 _SINCE = {"in_ccm": ("false", "true"), "crmd": ("offline", "online")}
 _COUNTERS = ("epoch", "num_updates", "admin_epoch", "cib-last-written", "execution-date", "update-client")
 
 
 class HasFiles(Protocol):
-    """A node, as far as its files can be found from outside."""
+    """A node whose files are accessible from the host."""
 
     def file(self, path: str) -> Path:
-        """Where a file of the node lies."""
+        """Return the host path of a file on the node."""
 
 
 class HasNodes(Protocol):
-    """A lab, as far as its nodes can be found."""
+    """A lab that provides access to its nodes."""
 
     @property
     def nodes(self) -> Mapping[str, HasFiles]:
-        """By name."""
+        """The nodes, by name."""
 
 
 class KeptInputs:
-    """Distinct inputs as files named by what they say, so that tests in several processes collect together.
+    """A directory of distinct scheduler inputs, named by content hash so that several processes can share it.
 
-    The first line of each is the test whose cluster wrote it.
+    The first line of each file names the test that produced the input.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -53,7 +53,7 @@ class KeptInputs:
         directory.mkdir(parents=True, exist_ok=True)
 
     def collect(self, lab: HasNodes, test: str) -> None:
-        """Take the inputs that the nodes of a lab hold; what can't be read any more (a disk was harmed) is left out."""
+        """Store the inputs from a lab's nodes. Skip unreadable files, which tests of disk faults can leave."""
         for node in lab.nodes.values():
             for path in sorted(node.file("/var/lib/pacekeeper/pengine").glob("pe-*.bz2")):
                 try:
@@ -67,13 +67,13 @@ class KeptInputs:
                     written.rename(kept)
 
     def documents(self) -> list[tuple[str, bytes]]:
-        """Each input's test and document, in an order that says nothing about either."""
+        """Return the test name and document of each input, in hash order."""
         parts = (path.read_bytes().partition(b"\n") for path in sorted(self._directory.glob("*.xml")))
         return [(test.decode(), document) for test, _, document in parts]
 
 
 def meaning(root: etree._Element) -> str:
-    """Return what is the same for inputs that differ in counters and times alone."""
+    """Return a hash of an input that ignores counters and timestamps."""
     copy = etree.fromstring(etree.tostring(root))
     for name in _COUNTERS:
         copy.attrib.pop(name, None)
@@ -84,10 +84,10 @@ def meaning(root: etree._Element) -> str:
 
 
 def as_for_peer(root: etree._Element) -> etree._Element:
-    """Let a document look as if the installed Pacemaker's generation had written it.
+    """Convert a document to the format of the installed Pacemaker.
 
-    Since when a node is a member, and its controller online, was no time before 2.1.7 but only so or not so.
-    Pacemaker reads only the first `transient_attributes` of a node, though its own crmsh makes another.
+    Before 2.1.7, `in_ccm` and `crmd` held states instead of timestamps. Pacemaker reads only the first
+    `transient_attributes` element of a node, although crmsh creates a second one.
     """
     root.set("crm_feature_set", PEER_FEATURES)
     if root.get("validate-with", "") in NEWER_SCHEMAS:  # after `upgrade`
@@ -107,7 +107,7 @@ def as_for_peer(root: etree._Element) -> etree._Element:
 
 
 def compare(inputs: KeptInputs, scratch: Path, most: int | None) -> tuple[int, list[str]]:
-    """Let both decide about so many (None: all); return how many inputs were compared, and the differences."""
+    """Run both schedulers on up to `most` inputs (all if None). Return the number compared and the differences."""
     compared = 0
     found: list[str] = []
     for test, document in inputs.documents()[:most]:
@@ -117,7 +117,7 @@ def compare(inputs: KeptInputs, scratch: Path, most: int | None) -> tuple[int, l
             found.append(f"{test}: refused: {error}")
             continue
         compared += 1
-        # Its crm_simulate decides about the classic Heartbeat's scripts, but ends where it is to pretend to run one.
+        # Pacemaker's crm_simulate schedules resources of class heartbeat, but exits when it simulates their actions.
         comparable = DECISIONS - {"steps"} if b'class="heartbeat"' in document else DECISIONS
         differing = [part for part in parts if part in comparable]
         if differing:

@@ -1,4 +1,4 @@
-"""The service that tests of the manual run, and what follows each procedure: a takeover and a reboot."""
+"""The example service for tests of the manual, and the failover and reboot check that follows each procedure."""
 
 from pathlib import Path
 
@@ -19,27 +19,27 @@ DPkg::Options { "--force-unsafe-io"; };
 
 
 def give_service(site: Site) -> str:
-    """Configure it; returns where it runs."""
+    """Configure the service and return the node that runs it."""
     site.configure(SERVICE)
     return serves(site)
 
 
 def serves(site: Site, *, but_on: str = "", on: str = "") -> str:
-    """Wait until one machine really has the address, as the cluster says; returns which."""
+    """Wait until only the node that the cluster reports has the virtual IP, and return that node."""
     name = site.wait_running("vip", but_on=but_on, on=on)
     site.wait("it has the address alone", lambda: site.lab.at_once(lambda node: node.has_address(ADDRESS)) == [name])
     return name
 
 
 def starts(site: Site) -> int:
-    """How often the service was started so far."""
+    """Return the number of times that the service has been started."""
     return site.lab.journal.read_text().count("one start-begin")
 
 
 def survives_a_power_cut_and_a_reboot(site: Site, *names: str, device_is_slow: bool = False) -> None:
-    """The service's node loses its power and is reset; then the one that took over is rebooted, and is not fenced.
+    """Cut the power of the service's node and wait for failover. Then reboot the new node, which must not be fenced.
 
-    Before a slow device has said that the reset is done, the node may be back, and then is as good a place as any.
+    With `device_is_slow`, the lost node may rejoin before fencing is confirmed, so the service may restart there.
     """
     names = names or tuple(site.names)
     site.wait_online(*names, on=names[0])
@@ -62,7 +62,7 @@ def survives_a_power_cut_and_a_reboot(site: Site, *names: str, device_is_slow: b
 
 
 def install_by_apt(site: Site, line: str, package: Path, *names: str) -> None:
-    """Type a page's `apt install` beside this package; apt has no other source, and asks nothing."""
+    """Run the manual's `apt install` command for `package`, without prompts or other package sources."""
     brought = Path(site.bring(package))
     typed = Block("", 0, line).replacing({"pacekeeper_*.deb": brought.name}).text
     site.everywhere(f"echo '{_APT}' >/etc/apt/apt.conf.d/99lab\ncd {brought.parent}\n{typed}", names)

@@ -1,4 +1,4 @@
-"""Ordinary users of a lab's node. They exist in the node's own /etc alone; the machine knows nothing of them."""
+"""Create unprivileged users on a lab node. They exist only in the node's /etc, not on the host."""
 
 import os
 import stat
@@ -14,7 +14,7 @@ HOMES = "/var/people"
 
 
 def add_people(node: Node, members: list[str], others: list[str]) -> None:
-    """Make users, the `members` in group haclient, each with a home; names that exist get a home only."""
+    """Create users with home directories, and put `members` in group haclient. Existing users only get a home."""
     _open_interpreter(node)
     users = _entries(node, "passwd")
     groups = _entries(node, "group")
@@ -33,7 +33,7 @@ def add_people(node: Node, members: list[str], others: list[str]) -> None:
 
 
 def run_as(node: Node, name: str, line: str) -> "subprocess.CompletedProcess[str]":
-    """A line of the shell, as after a login of this user; whatever comes of it."""
+    """Run a shell command as a user in their home directory, without checking the exit code."""
     if name == "root":
         return node.run(["sh", "-c", line], check=False)
     number, group = _entries(node, "passwd")[name][1:3]
@@ -48,7 +48,7 @@ def _entries(node: Node, file: str) -> dict[str, list[str]]:
 
 
 def _open_interpreter(node: Node) -> None:
-    """Let everybody on the node reach Python, which may lie in somebody's home: the node gets a view of its own."""
+    """Make Python accessible to all users of the node, even if it is installed in a private directory."""
     prefix = Path(os.path.realpath(sys.base_prefix))
     closed = next((each for each in reversed(prefix.parents) if not each.stat().st_mode & stat.S_IXOTH), None)
     if closed is None:

@@ -1,9 +1,9 @@
-"""As much of Amazon's, Google's and Microsoft's cloud as their agents use: a program for the lab's client.
+"""A mock of the AWS, Google Cloud and Azure APIs that the cloud agents use. It runs on the lab's client.
 
-    python played_cloud.py DIRECTORY n1=ADDRESS n2=ADDRESS
+usage: played_cloud.py DIRECTORY n1=ADDRESS n2=ADDRESS
 
-It holds the metadata address and the interfaces' names within the lab's network, and is the router to addresses that
-move. It switches nodes by the lab's power switch in DIRECTORY. The first node is instance 1 in zone b, and so on.
+Inside the lab's network, it serves the metadata address and the API host names, and routes the virtual IPs. It controls
+the nodes through the lab's power switch in DIRECTORY.
 """
 
 import json
@@ -26,12 +26,12 @@ ZONES = {"n1": "europe-west1-b", "n2": "europe-west1-c"}
 MACHINES = {"n1": "vm-1", "n2": "vm-2"}
 TABLE = "rtb-0c3c3c3c3c3c3c3c3"
 OVERLAY = "192.0.2.10"
-"""Has a route in Amazon's table from the beginning."""
+"""The overlay IP address, which has an entry in the AWS route table from the start."""
 FRONTEND, PROBE = "172.16.20.100", 62500
-"""Of Microsoft's load balancer."""
+"""The frontend address and health probe port of the Azure load balancer."""
 TOKEN = "played"
 EVENTS, BEGUN = "scheduled-events", "begun-events"
-"""Files: what Microsoft has scheduled, which the test writes; and what nodes have let begin."""
+"""The files for Azure scheduled events: those that the test schedules, and those that the nodes have approved."""
 _GOOGLE_METHODS = {
     "routes": {"list": "GET global/routes", "insert": "POST global/routes", "get": "GET global/routes/{route}",
                "delete": "DELETE global/routes/{route}"},
@@ -41,7 +41,7 @@ _GOOGLE_METHODS = {
                   "reset": "POST zones/{zone}/instances/{instance}/reset"},
 }  # fmt: skip
 Answer = str | dict | None
-"""None: there is no such thing."""
+"""A response body, or None for HTTP 404."""
 
 
 class Cloud:
@@ -52,14 +52,14 @@ class Cloud:
         self.routes: dict[str, dict] = {}
 
     def power(self, action: str, node: str) -> bool:
-        """Returns whether a node that was asked for its status is on."""
+        """Send an action to the power switch. For `status`, return whether the node is on."""
         with socket.socket(socket.AF_UNIX) as switch:
             switch.connect(str(self.directory / "power"))
             switch.sendall(f"{action} {node}\n".encode())
             return switch.makefile().readline().strip() == "ok on"
 
     def route(self, address: str, node: str) -> None:
-        """To that node, or nowhere: whatever nodes say by ARP."""
+        """Route an address to a node regardless of ARP, or make it unreachable if `node` is empty."""
         way = [address, "via", self.addresses[node]] if node else ["unreachable", address]
         subprocess.run(["ip", "route", "replace", *way], check=True)
 
@@ -128,7 +128,7 @@ class Cloud:
             case "GET", ["v1", "rest"]:
                 return _discovery()
             case "GET", ["global", "routes"] | ["zones", _, "operations"]:
-                return {}  # asked with a filter for what is in the way
+                return {}  # the agent is searching for conflicting entries
             case "GET", [*_, "operations", _]:
                 return done
             case "GET", ["global", "routes", name]:
@@ -170,7 +170,7 @@ class Cloud:
 
 
 def _discovery() -> dict:
-    """What Google's library makes its methods of."""
+    """Return the discovery document from which Google's client library generates its methods."""
 
     def method(name: str, request: str) -> dict:
         verb, path = request.replace(" ", " {project}/").split()

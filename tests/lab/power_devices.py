@@ -1,13 +1,14 @@
-"""What switches a node off in a real rack, for Debian's own fence agents: they run on a machine that is no node.
+"""Mock power devices for Debian's fence agents. They run outside the cluster and operate the lab's power switch.
 
-A management board is OpenIPMI's simulator, a hypervisor is an account with a `virsh`, and a power strip answers SNMP as
-APC's MasterSwitch does. All of them work the lab's power switch. As a program this module is one of them:
+The arguments select the device:
 
-    board NODE get|set power [0|1]      what the simulator calls
-    virsh COMMAND [MACHINE]
-    strips ADDRESS ADDRESS              two of them: a node has power while its outlet of either one is on
+`board NODE get|set power [0|1]` is the chassis control hook for OpenIPMI's BMC simulator.
 
-Sources: ipmi_lan(5); RFC 1157; the agents fence_virsh and fence_apc_snmp.
+`virsh COMMAND [MACHINE]` imitates a hypervisor.
+
+`strips ADDRESS ADDRESS` serves SNMP as two APC MasterSwitch PDUs. A node has power while either outlet is on.
+
+Sources: ipmi_lan(5), RFC 1157, and the agents fence_virsh and fence_apc_snmp.
 """
 
 import select
@@ -93,7 +94,7 @@ def strips(*addresses: str) -> None:
 
 
 def _items(data: bytes) -> list[tuple[int, bytes]]:
-    """Kind and content of each; nothing here is longer than 127 bytes."""
+    """Decode BER items as (tag, content) pairs. Only lengths of up to 127 bytes are supported."""
     return [(data[0], data[2 : 2 + data[1]]), *_items(data[2 + data[1] :])] if data else []
 
 

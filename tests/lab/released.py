@@ -1,7 +1,6 @@
-"""The released version, taken out of the history and made runnable beside today's code.
+"""Install released versions from the Git history, for compatibility tests.
 
-It has a virtual environment of its own with its packages and commands; third-party packages are those of the running
-one. What was released has to go on working with everything that comes after it.
+Each release gets its own virtual environment, which shares third-party packages with the running one.
 """
 
 import subprocess
@@ -17,12 +16,12 @@ RELEASED = "729425fa3c2e7d5a4962224b06687727aa30ea0c"
 EARLY_RELEASES = (RELEASED, "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd")
 """The releases without remote nodes, private attributes and IPv6 links."""
 RELEASES = (*EARLY_RELEASES, "aa54cb9076def7bda0c2acdc9e5300233c6e404b")
-"""All that count as released, oldest first."""
+"""All released commits, oldest first."""
 _STARTER = "#!{python} -I\nimport sys\nfrom {module} import {function}\nsys.exit({function}())\n"
 
 
 class NotInHistory(Exception):
-    """The checkout does not have the commit; says why."""
+    """The commit cannot be extracted from this checkout."""
 
 
 def take_out(commit: str, target: Path) -> None:
@@ -39,7 +38,7 @@ def take_out(commit: str, target: Path) -> None:
 
 
 def install(source: Path, target: Path) -> Path:
-    """Make a virtual environment of a source tree; returns the directory of its commands."""
+    """Install a source tree in a new virtual environment and return the directory of its commands."""
     venv.create(target, symlinks=True)
     packages = Path(sysconfig.get_path("purelib", vars={"base": str(target), "platbase": str(target)}))
     project = tomllib.loads((source / "pyproject.toml").read_text())
@@ -66,7 +65,7 @@ def install(source: Path, target: Path) -> Path:
 
 
 def _describe(packages: Path, version: str, scripts: dict[str, str]) -> None:
-    """What importlib.metadata finds: the executor gives agents the commands that are listed there."""
+    """Write the package metadata, from which the executor finds the commands to provide to agents."""
     about = packages / f"pacekeeper-{version}.dist-info"
     about.mkdir()
     (about / "METADATA").write_text(f"Metadata-Version: 2.1\nName: pacekeeper\nVersion: {version}\n")
@@ -75,7 +74,7 @@ def _describe(packages: Path, version: str, scripts: dict[str, str]) -> None:
 
 
 def make(directory: Path, commit: str = RELEASED) -> Path:
-    """A released version's commands, made in an empty directory. Raises NotInHistory."""
+    """Install a release in an empty directory and return its command directory. Raises NotInHistory."""
     source = directory / "source"
     source.mkdir()
     take_out(commit, source)

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Stands in for sg_persist(8) and sg_turs(8), and for the disk behind them: the kernel here has no SCSI disks.
+"""A mock of sg_persist(8), sg_turs(8) and a SCSI disk with persistent reservations.
 
-Keys and the reservation of a disk are in a file beside its node; who registers is the machine that asks, as with
-initiators. Only what fence_scsi uses is here: read keys (-i -k), read the reservation (-i -r), register (-o -I),
-reserve (-o -R), preempt and abort (-o -A).
+The keys and reservation are stored in a file next to the device node, and the host name identifies the initiator. Only
+the operations that fence_scsi uses are supported: read keys (-i -k), read the reservation (-i -r), register (-o -I),
+reserve (-o -R), and preempt and abort (-o -A).
 """
 
 import fcntl
@@ -16,7 +16,7 @@ from pathlib import Path
 
 
 def main() -> int:
-    """Do what the options say, and note each change of a key."""
+    """Perform the requested operation and log any change of a key."""
     if "turs" in sys.argv[0] or "-V" in sys.argv:
         return 0
     options = dict(getopt.getopt(sys.argv[1:], "nioykrIRAZT:K:S:d:")[0])
@@ -36,7 +36,7 @@ def main() -> int:
 
 
 def change(options: dict[str, str], state: dict) -> None:
-    """What `-o` does."""
+    """Apply a PERSISTENT RESERVE OUT operation (`-o`)."""
     me, keys = os.uname().nodename, state["keys"]
     what = ""
     if "-I" in options:

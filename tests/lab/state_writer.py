@@ -1,4 +1,4 @@
-"""Writes a state directory without end, as the daemons do, and tells on the disk's last sector what is acknowledged.
+"""Write to a state directory forever, as the daemons do, and record each acknowledgement in the disk's last sector.
 
 usage: python -m tests.lab.state_writer DIRECTORY DEVICE
 """
@@ -17,11 +17,11 @@ from heartbeat.events import DurableState
 
 SECTOR = 512
 ENOUGH = 16
-"""Then it says so, and goes on."""
+"""After this many versions, the writer prints `enough` and continues."""
 
 
 def description(epoch):
-    """Of many sectors, which all differ from those of other versions."""
+    """Return text that spans many sectors, each of which is unique to this version."""
     return f"{epoch} " * (1500 + 700 * (epoch % 5))
 
 

@@ -1,4 +1,4 @@
-"""Agents of ours in a room, forked from one warm process as the executor's worker does it: each action costs little."""
+"""Run built-in agents in a sandbox from a fork server, as the executor does, so that each action is fast."""
 
 import json
 import os
@@ -41,7 +41,7 @@ for line in sys.stdin:
 
 
 class WarmAgents:
-    """One process in the room's namespaces; `said` is what the last action wrote on standard error."""
+    """A fork server in the sandbox. `said` holds the standard error of the last action."""
 
     def __init__(self, place: Room, process: "subprocess.Popen[str]") -> None:
         self.place = place
@@ -49,7 +49,7 @@ class WarmAgents:
         self._process = process
 
     def call(self, kind: str, action: str, parameters: dict[str, str], **more: str) -> Result:
-        """One action as the cluster orders it: a monitor recurs, unless `probe` is given; `more` are variables."""
+        """Run an agent action. A monitor is recurring unless `probe` is set. `more` holds environment variables."""
         recurring = action == "monitor" and not more.pop("probe", "")
         environ = {
             "PATH": os.environ["PATH"],
@@ -72,7 +72,7 @@ class WarmAgents:
 
 @contextmanager
 def warm_agents(place: Room, source: Path = ROOT) -> Iterator[WarmAgents]:
-    """Run the agents of a source tree in a room until the context ends."""
+    """Run the agents of a source tree in a sandbox until the context ends."""
     words = [*place.enter(), sys.executable, "-c", SERVER]
     environ = {**os.environ, "PYTHONPATH": str(source), "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(

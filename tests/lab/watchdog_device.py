@@ -1,10 +1,10 @@
-"""A watchdog for a node of the lab: a file in the place of /dev/watchdog that answers as the kernel's drivers do.
+"""A mock of /dev/watchdog for a lab node, implemented with FUSE.
 
 usage: watchdog_device.py FILE JOURNAL
 
-It mounts itself over FILE. Once written to, it wants to be written to again within its time, which ioctl(2) sets;
-otherwise it notes that the node is off, and reboots it. The letter V before the end of all that have it open stops it.
-Message layout: linux/fuse.h, protocol 7.31; requests: linux/watchdog.h.
+The device is mounted over FILE, and the first write arms it. If no further write arrives within the timeout set by
+ioctl(2), it records a power-off in JOURNAL and reboots the node. Writing V before the last close disarms it. The
+message layout is from linux/fuse.h, protocol 7.31, and the requests are from linux/watchdog.h.
 """
 
 import ctypes
@@ -30,16 +30,16 @@ GETSUPPORT, SETTIMEOUT, GETTIMEOUT = 0, 6, 7
 
 
 class Device:
-    """What the hardware knows."""
+    """The state of the watchdog timer."""
 
     def __init__(self) -> None:
         self.time_s = 60
         self.fed_at: float | None = None
-        """None: it is not armed."""
+        """The time of the last write, or None if the watchdog is not armed."""
         self._may_stop = False
 
     def answer(self, operation: int, body: bytes) -> bytes | int:
-        """The answer to one request, or the number of an error."""
+        """Return the response to a FUSE request, or an errno value."""
         if operation == WRITE:
             size = struct.unpack_from("=QQI", body)[2]
             self.fed_at, self._may_stop = time.monotonic(), body[40 : 40 + size].endswith(b"V")
@@ -61,12 +61,12 @@ class Device:
 
     @property
     def left_s(self) -> float | None:
-        """Until it strikes."""
+        """The seconds until the watchdog fires, or None if it is not armed."""
         return None if self.fed_at is None else max(0.0, self.fed_at + self.time_s - time.monotonic())
 
 
 FIRST_PROCESSES = 0xEFFFFFFC
-"""The number of the namespace in which a reboot would be the machine's."""
+"""The inode number of the initial PID namespace, where reboot(2) would reboot the host."""
 
 
 def main(path: str, journal: str) -> None:
@@ -82,7 +82,7 @@ def main(path: str, journal: str) -> None:
         if not select.select([fuse], [], [], device.left_s)[0]:
             with open(journal, "a", encoding="ascii") as stream:
                 stream.write(f"{time.clock_gettime(time.CLOCK_BOOTTIME):.2f} {os.uname().nodename} - power-off\n")
-            libc.reboot(0x01234567)  # the node's: in a namespace of processes it ends these
+            libc.reboot(0x01234567)  # in a PID namespace, this kills only the namespace's processes
         request = os.read(fuse, 1 << 20)
         _, operation, number, *_ = REQUEST.unpack_from(request)
         if operation in NO_ANSWER:

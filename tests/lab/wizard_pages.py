@@ -1,4 +1,4 @@
-"""What `crm script show` tells people to do for a wizard, as it stands there."""
+"""Extract the commands from the instructions that `crm script show` prints for a wizard."""
 
 import re
 import shlex
@@ -13,17 +13,18 @@ from manage.wizards.descriptions import page_text
 class Page:
     packages: list[str]
     steps: list[tuple[str, str]]
-    """On `each` node or on `one`, these commands."""
+    """The preparation steps: where to run them (`each` node or `one`), and their commands."""
     command: str
 
 
 def page(
     name: str, *also: str, instead: Mapping[str, str] | None = None, given: Mapping[str, str] | None = None
 ) -> Page:
-    """With the examples of the parameters `also`, too. `instead`: the lab's values for examples that it can't have.
+    """Return the instructions for a wizard.
 
-    `given`: values of the test's own. Tests call it with a literal name, so that tests/unit/crmsh/test_wizards.py can
-    tell which wizards are run.
+    `also` names optional parameters to set to their example values, and `given` sets parameters explicitly. `instead`
+    replaces example values that do not work in the lab. Pass `name` as a literal, so that
+    tests/unit/crmsh/test_wizards.py can determine which wizards are tested.
     """
     wizard = load(name)
     examples = {slot.name: slot.parameter.example for slot in all_parameters(wizard) if slot.name in also}
