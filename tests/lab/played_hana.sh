@@ -1,8 +1,8 @@
 #!/bin/bash
-# SAP HANA's tools for the instance HA1 10, as far as SAPHanaSR-angi uses them; called by the name of one.
+# A mock of the SAP HANA tools that SAPHanaSR-angi uses, for instance HA1 10. The program name selects the tool.
 #
-# What a real one has on its disk is in $disk: `mode`, and in `done` each takeover and registration. What ends with its
-# processes is in $live: the file `running`, and `in-sync` while a secondary has all that this primary has.
+# Persistent state is in $disk: `mode`, and `done`, which lists each takeover and registration.
+# Runtime state is in $live: `running`, and `in-sync` while a secondary is in sync with this primary.
 disk=/usr/sap/HA1/played live=/run/played-hana
 site=$(cat $disk/site) mode=$(cat $disk/mode)
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# An OCF agent that takes its time, can be promoted, and writes into the lab's journal when it begins and ends to serve.
-# With the parameter `guest` it is the lab's agent Guest besides.
+# A slow, promotable OCF agent that records each change of its state in the lab's journal.
+# With the parameter `guest` set, it also runs the lab's Guest agent.
 
 name=${OCF_RESOURCE_INSTANCE%:*}
 state=/run/Slow-$name
