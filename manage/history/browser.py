@@ -79,7 +79,7 @@ class HistoryBrowser(Struct):
                 raise Failure(
                     exit_codes.NO_SUCH,
                     f"history source {self.source.name} has no data for node "
-                    f"'{name}'{did_you_mean(name, known)}; available nodes: {', '.join(known)}",
+                    f"'{name}' (available nodes: {', '.join(known)}){did_you_mean(name, known)}",
                 )
         self.nodes = tuple(names)
 
