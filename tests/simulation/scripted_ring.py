@@ -1,4 +1,4 @@
-"""A whole simulated cluster on Corosync with one service, whose faults a test injects by hand."""
+"""A simulated Corosync cluster with one service, into which a test injects specific faults."""
 
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync_conf import CorosyncConf

@@ -1,4 +1,4 @@
-"""The simulator can fail: each core with a defect is caught by one of a few seeds."""
+"""The simulator detects each deliberately broken core within a few seeds."""
 
 import pytest
 
@@ -47,7 +47,7 @@ def test_every_broken_core_has_its_seeds() -> None:
     assert set(CAUGHT_BY) == set(CORES)
 
 
-def test_a_defect_that_strikes_nowhere_is_no_defect() -> None:
+def test_a_replacement_must_match_an_existing_function() -> None:
     """The code moves on; a broken core that replaces what is gone, or is called in another way, has to say so."""
     with (
         pytest.raises(NothingToReplace, match="does not define the function gone"),
@@ -59,7 +59,7 @@ def test_a_defect_that_strikes_nowhere_is_no_defect() -> None:
 
 
 @pytest.mark.parametrize("name", CORES)
-def test_a_broken_core_is_caught_by_a_broken_promise(name: str) -> None:
+def test_a_broken_core_violates_an_invariant(name: str) -> None:
     modules = (
         (agents_and_devices, FIRST_WITH_HABITS),
         (watchdog, FIRST_WITH_WATCHDOGS),
@@ -76,6 +76,6 @@ def test_a_broken_core_is_caught_by_a_broken_promise(name: str) -> None:
 
 
 @pytest.mark.parametrize("seed", sorted({seeds[0] for seeds in CAUGHT_BY.values()}))
-def test_the_real_core_keeps_its_promises_in_the_same_seed(seed: int) -> None:
+def test_the_real_core_passes_the_same_seed(seed: int) -> None:
     result = run_seed(seed)
     assert not result.broken, result.broken

@@ -1,4 +1,4 @@
-"""A promoted replica moves, and after each order of that in turn something is lost."""
+"""Moves and failures of a promoted bundle replica, with a fault injected after each action in turn."""
 
 from itertools import count
 
@@ -83,7 +83,7 @@ def moves(source, target, loss, orders):
 @pytest.mark.long(seconds=3, watches=("crmd/dc/remote/",))
 @pytest.mark.parametrize("loss", LOSSES)
 @pytest.mark.parametrize(("source", "target"), [("b", "c"), ("r1", "c"), ("c", "r1")])
-def test_it_arrives_and_nobody_else_is_fenced(source, target, loss):
+def test_the_move_completes_without_fencing_a_healthy_node(source, target, loss):
     for orders in count(1):
         if not moves(source, target, loss, orders):
             break
@@ -130,7 +130,7 @@ MEANWHILE = {
 
 @pytest.mark.parametrize("mishap", MEANWHILE)
 @pytest.mark.parametrize("home", ["b", "r1"])
-def test_no_other_is_promoted_while_a_failed_container_does_not_stop(home, mishap):
+def test_no_replica_is_promoted_while_a_failed_container_cannot_stop(home, mishap):
     stage, container = two_replicas(home)
     stage.results[home, container, "monitor"] = stage.results[home, container, "stop"] = (1, 50)
     stage.run_until(lambda: any(f"{container}_stop_0" in text for text in stage.told("result.failed")), 70_000)
@@ -147,7 +147,7 @@ def test_no_other_is_promoted_while_a_failed_container_does_not_stop(home, misha
 
 @pytest.mark.parametrize("fencing", [False, True])
 @pytest.mark.parametrize("mishap", MEANWHILE)
-def test_another_is_promoted_only_when_a_failed_container_has_stopped(mishap, fencing):
+def test_a_replica_is_promoted_only_after_the_failed_container_has_stopped(mishap, fencing):
     stage, container = two_replicas("b", fencing=fencing)
     stage.results["b", container, "monitor"], stage.results["b", container, "stop"] = (1, 50), (-1, 4000)
     stage.run_until(lambda: any(f"{container}_stop_0" in text for text in stage.told("order")), 70_000)

@@ -1,4 +1,4 @@
-"""A campaign goes on where it was ended, and counts only faults that hit something."""
+"""A campaign resumes after an interruption, and counts only faults that took effect."""
 
 import subprocess
 import sys
@@ -72,7 +72,7 @@ def test_the_first_seeds_draw_every_pair_of_features():
     assert {pair for seed in COMBINED[:150] for pair in features.pairs(features.draw(seed))} == set(features.ALL_PAIRS)
 
 
-def test_a_fault_that_nothing_suffers_is_no_hit():
+def test_a_fault_without_effect_is_not_counted():
     world = World(OF_HISTORIES[1])
     cluster = StormCluster(world, make(world.seed))
     hits = Hits(cluster)

@@ -1,4 +1,4 @@
-"""The second engine on the played Corosync: seeds, and that what is played is what Corosync promises."""
+"""Seeds on the Corosync stack, and checks that the simulated Corosync provides the real one's guarantees."""
 
 import os
 from collections import Counter
@@ -22,7 +22,7 @@ DEADTIME_MS = 2200
 
 
 @pytest.mark.parametrize("number", range(4))
-def test_a_seed_holds_all_promises(number):
+def test_a_seed_satisfies_all_invariants(number):
     assert run_seed(ON_COROSYNC[number]).broken == ""
 
 
@@ -30,7 +30,7 @@ def test_a_seed_holds_all_promises(number):
     seconds=30, watches=("heartbeat/corosync/", "heartbeat/messaging_layer.py", "lab/simulator/corosync/")
 )
 @pytest.mark.timeout(0)
-def test_seeds_hold_all_promises_and_reach_everything():
+def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
     results = run_many(fresh(2000, ON_COROSYNC) if FULL else ON_COROSYNC[4:100], os.cpu_count() or 2, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
@@ -80,7 +80,7 @@ class Played:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_those_that_stay_together_deliver_the_same_and_all_of_their_own(seed):
+def test_nodes_that_stay_in_one_ring_deliver_the_same_messages_including_their_own(seed):
     played = Played(3, seed)
     for serial in range(20):
         if serial == 10:
@@ -94,7 +94,7 @@ def test_those_that_stay_together_deliver_the_same_and_all_of_their_own(seed):
         assert [serial for sender, serial in played.delivered(name) if sender == node] == list(range(20))
 
 
-def test_a_loss_is_told_after_token_and_consensus_and_the_group_comes_before_the_ring():
+def test_a_node_loss_is_reported_after_token_and_consensus_with_the_group_change_first():
     played = Played(3)
     played.heard["n1"].clear()
     played.all["n3"].host.alive = False
@@ -106,7 +106,7 @@ def test_a_loss_is_told_after_token_and_consensus_and_the_group_comes_before_the
     assert (type(ring), ring.nodes) == (RingChanged, (1, 2))
 
 
-def test_a_corosync_that_stood_still_says_that_the_others_have_left():
+def test_a_stalled_corosync_reports_that_its_peers_have_left():
     played = Played(3)
     played.heard["n3"].clear()
     played.all["n3"].host.stalled = True
@@ -125,21 +125,21 @@ def test_a_corosync_that_stood_still_says_that_the_others_have_left():
         (4, {"auto_tie_breaker": True}, ("n1", "n4"), "n1 n4"),
     ],
 )
-def test_who_has_quorum_after_a_split(size, options, side, quorate):
+def test_quorum_after_a_network_partition(size, options, side, quorate):
     played = Played(size, **options)
     played.split(*side)
     played.run(2 * DEADTIME_MS)
     assert played.quorate == quorate
 
 
-def test_the_device_gives_its_vote_to_one_of_two():
+def test_the_quorum_device_votes_for_only_one_of_two_nodes():
     played = Played(2, device_votes=1)
     played.split("n1")
     played.run(2 * DEADTIME_MS)
     assert played.quorate in ("n1", "n2")
 
 
-def test_the_last_two_of_five_have_quorum_where_they_had_time_in_between():
+def test_last_man_standing_keeps_quorum_only_if_nodes_fail_gradually():
     played = Played(5, last_man_standing=True, wait_for_all=True)
     for name in ("n5", "n4", "n3"):
         played.all[name].host.alive = False

@@ -45,7 +45,7 @@ def test_the_half_that_the_device_chooses_takes_over():
     assert ring.powered == ["n1", "n2"]
 
 
-def test_a_minority_does_not_count_on_the_reset_of_a_majority():
+def test_a_minority_does_not_assume_that_the_majority_was_reset():
     ring = ScriptedRing(3, watchdogs=True, device_votes=2)
     ring.isolate(["n2", "n3"], ["n1", ARBITER])
     ring.run(50_000)

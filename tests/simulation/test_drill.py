@@ -1,4 +1,4 @@
-"""What `crm cluster drill` foretells is what real controllers then do."""
+"""The predictions of `crm cluster drill` match the behaviour of real controllers."""
 
 import random
 from dataclasses import replace
@@ -55,7 +55,7 @@ def document_of(cluster):
     "seed",
     [1, *(pytest.param(seed, marks=pytest.mark.long(seconds=2, watches=("manage/drill",))) for seed in range(2, 21))],
 )
-def test_each_single_loss_ends_as_foretold(seed):
+def test_each_single_failure_ends_as_predicted(seed):
     nodes, configured = configuration(seed)
     for lost in nodes:
         cluster = running_cluster(*nodes, cib=configured)
@@ -82,7 +82,7 @@ def pair():
     return document_of(running_cluster("n1", "n2", cib=configured))
 
 
-def test_the_worst_comes_first_with_what_mends_it(pair):
+def test_the_worst_scenario_is_listed_first_with_advice(pair):
     worst, untried, device = Forecaster(pair.copy(), Evidence(), NOW).forecast().losses
     assert (worst.title, worst.level, worst.down) == ("n2", "wrong", ["b"])
     assert [each.command for each in worst.remedies] == ["crm configure delete never"]
@@ -90,13 +90,13 @@ def test_the_worst_comes_first_with_what_mends_it(pair):
     assert (device.title, device.level) == ("device fence", "risk")
 
 
-def test_earlier_starts_tell_how_long_it_takes(pair):
+def test_downtime_is_estimated_from_earlier_starts(pair):
     seen = Evidence(starts=(Starts(1, [Timed("a", "n2", "start", NOW - 7200, 3000)]),), deadtime_ms=2000)
     loss = Forecaster(pair.copy(), seen, NOW).predict_node_loss("n1")
     assert text.cells(loss, NOW)[1:5] == ("well", "a to n2", "about 5 s", "2 h ago, in 3 s")
 
 
-def test_without_a_device_for_it_the_services_of_a_node_stay_down(pair):
+def test_services_stay_down_if_their_node_has_no_fence_device(pair):
     document = pair.copy()
     device = document.root.find(".//primitive[@id='fence']")
     for each in device.findall("instance_attributes"):
@@ -110,7 +110,7 @@ def test_without_a_device_for_it_the_services_of_a_node_stay_down(pair):
 
 
 @pytest.mark.parametrize(("second", "level"), [(("n2",), "well"), ((), "risk")])
-def test_a_link_may_be_lost_where_another_one_is_heard(pair, second, level):
+def test_a_link_failure_is_harmless_if_another_link_works(pair, second, level):
     links = LinkStatus("bcast eth0", ("n2",)), LinkStatus("bcast eth1", second)
     seen = Evidence(messaging=Status("n1", 1, 1, "", None, NO_QUORUM, links, ()), arbiter="third")
     levels = {each.title: each.level for each in Forecaster(pair.copy(), seen, NOW).forecast().losses}
@@ -153,7 +153,7 @@ def hearing(*links, **more):
 @pytest.mark.long(seconds=5, watches=("manage/drill",))
 @pytest.mark.parametrize("fencing", [True, False])
 @pytest.mark.parametrize("remotes", [REMOTES, (GUEST,)])
-def test_machines_that_only_run_services_end_as_foretold(remotes, fencing):
+def test_failures_with_remote_nodes_end_as_predicted(remotes, fencing):
     pairs = [("a", "r1"), ("r1", "r2")] if "r1" in remotes else []
     for lost in [*((name,) for name in ("a", "b", "c", *remotes) if name != GUEST), *pairs]:
         stage = running(remotes, fencing=fencing)
@@ -177,7 +177,7 @@ def test_machines_that_only_run_services_end_as_foretold(remotes, fencing):
         ("balanced", "wrong", "capacity"),
     ],
 )
-def test_too_little_room_is_told_whether_or_not_it_is_heeded(strategy, level, reason):
+def test_insufficient_capacity_is_reported_with_any_placement_strategy(strategy, level, reason):
     resources = (dummy(name, meta=values("utilization", name, memory=3)) for name in "ab")
     stage = staged(
         *resources, nodes=TRIO[:2], rules=prefers("a", "n1") + prefers("b", "n2"),
@@ -195,7 +195,7 @@ def test_too_little_room_is_told_whether_or_not_it_is_heeded(strategy, level, re
         ("-INFINITY", "DISCONNECT", "db down", ""),
     ],
 )
-def test_a_replica_is_judged_by_what_its_agent_has_noted(score, data, then, replica):
+def test_a_replica_is_assessed_from_its_agents_attributes(score, data, then, replica):
     noted = {"n1": {"master-pg": "1000"}, "n2": {"master-pg": score}}
     stage = staged(
         f'<clone id="db">{values("meta_attributes", "db", promotable="true")}{dummy("pg")}</clone>', nodes=TRIO[:2],
@@ -212,7 +212,7 @@ def test_a_replica_is_judged_by_what_its_agent_has_noted(score, data, then, repl
     ]
 
 
-def test_a_clone_goes_on_and_its_new_instance_is_told():
+def test_a_clone_stays_available_and_its_new_instance_is_reported():
     stage = staged(f'<clone id="c">{values("meta_attributes", "c", **{"clone-max": 2})}{dummy("a")}</clone>')
     lost, other = stage.where("a")
     loss = forecast_of(document_of(stage))[lost]
@@ -221,7 +221,7 @@ def test_a_clone_goes_on_and_its_new_instance_is_told():
     assert other in text.describe_outcome(loss)
 
 
-def test_what_waits_for_a_service_without_a_place_says_so():
+def test_a_dependent_of_an_unplaceable_service_names_that_service():
     rules = prefers("a", "n2", "-INFINITY") + '<rsc_order id="after" first="a" then="b"/>'
     loss = forecast_of(document_of(staged(dummy("a"), dummy("b"), nodes=TRIO[:2], rules=rules)))["n1"]
     assert loss.down == ["a", "b"]
@@ -229,14 +229,14 @@ def test_what_waits_for_a_service_without_a_place_says_so():
 
 
 @pytest.mark.parametrize(("limit", "away_ms"), [("", 1000), ("node-action-limit", 3000), ("batch-limit", 3000)])
-def test_operations_wait_for_room_below_the_limits(limit, away_ms):
+def test_downtime_estimates_respect_concurrency_limits(limit, away_ms):
     rules = "".join(prefers(name, "n1") for name in "abc")
     stage = staged(*map(dummy, "abc"), nodes=TRIO[:2], rules=rules, options=limit and option(limit, "1"))
     starts = (Starts(1, [Timed(name, "n2", "start", NOW, 1000) for name in "abc"]),)
     assert forecast_of(document_of(stage), starts=starts)["n1"].fates[0].away_ms == pytest.approx(away_ms, abs=50)
 
 
-def test_a_device_that_failed_is_not_well(pair):
+def test_a_device_that_failed_its_test_is_a_risk(pair):
     answers = DeviceAnswer("fence", "", False, "no route", 5), DeviceAnswer("fence", "n1", False, "no route", 5)
     losses = forecast_of(pair, checks=(FencingChecked(1, "n2", answers, NOW),))
     for loss in (losses["n1"], losses["device fence"]):
@@ -255,7 +255,7 @@ def test_a_device_that_failed_is_not_well(pair):
         ("freeze", False, ("n2",), "wrong", "a to n", "in both partitions"),
     ],
 )
-def test_a_split_of_three(policy, stonith, second, level, then, reason):
+def test_network_partition_of_three_nodes(policy, stonith, second, level, then, reason):
     stage = staged(dummy("a"), rules=prefers("a", "n3"), options=option("no-quorum-policy", policy), stonith=stonith)
     links = hearing(("ucast eth0", ("n2",)), ("ucast6 eth0", ("n3",)), ("bcast eth1", second))
     loss = forecast_of(document_of(stage), messaging=links)["link eth0"]
@@ -268,14 +268,14 @@ def test_a_split_of_three(policy, stonith, second, level, then, reason):
 
 
 @LONG
-def test_without_quorum_it_runs_on_what_waits_for_a_stop_beyond_the_split():
+def test_without_quorum_a_service_keeps_running_if_its_stop_depends_on_another_partition():
     rules = prefers("a", "n2") + prefers("b", "n3") + '<rsc_order id="after" first="a" then="b"/>'
     document = document_of(staged(dummy("a"), dummy("b"), rules=rules))
     assert forecast_of(document, messaging=hearing(("bcast eth0", ("n2", "n3"))))["link eth0"].down == ["b"]
 
 
 @pytest.mark.parametrize(("arbiter", "level"), [("", "wrong"), ("third", "risk")])
-def test_a_split_of_two_without_fencing_needs_an_arbiter(arbiter, level):
+def test_a_partition_of_two_nodes_without_fencing_needs_an_arbiter(arbiter, level):
     document = document_of(staged(dummy("a"), nodes=TRIO[:2], stonith=False))
     losses = forecast_of(document, messaging=hearing(("bcast eth0", ("n2",)), ("ping gw", ())), arbiter=arbiter)
     assert losses["link eth0"].level == level
@@ -293,7 +293,7 @@ def test_a_split_of_two_without_fencing_needs_an_arbiter(arbiter, level):
         ("device {\nmodel: net\n}", ["n1", "n2"]),
     ],
 )
-def test_on_corosync_votes_are_counted_as_its_file_says(quorum, survived):
+def test_votes_follow_corosync_conf(quorum, survived):
     nodes = "".join(f"node {{\nnodeid: {number}\n}}\n" for number in (1, 2))
     votes = corosync_votes(parse(f"quorum {{\n{quorum}\n}}\nnodelist {{\n{nodes}}}\n"), (("n1", 1), ("n2", 2)))
     document, links = document_of(staged(dummy("a"), nodes=TRIO[:2])), hearing(("ring0 10.0.0.1", ("n2",)))
@@ -305,7 +305,7 @@ def test_on_corosync_votes_are_counted_as_its_file_says(quorum, survived):
     )
 
 
-def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
+def test_an_unresponsive_arbiter_is_assumed_to_be_down(pair):
     known = {"messaging": hearing(("ring0 10.0.0.1", ("n2",))), "arbiter": "third", "is_arbiter_silent": True}
     own, on_corosync = forecast_of(pair, **known), forecast_of(pair, votes=Votes(two_node=False, device=1), **known)
     assert (own["arbiter third"].level, own["n1"].down) == ("risk", [])
@@ -316,14 +316,14 @@ def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
     )
 
 
-def test_whom_a_quorum_device_chooses_of_three_is_not_foretold():
+def test_the_quorum_devices_choice_among_three_nodes_is_unpredictable():
     document, links = document_of(staged(dummy("a"))), hearing(("ring0 10.0.0.1", ("n2", "n3")))
     loss = forecast_of(document, messaging=links, arbiter="third", votes=Votes(two_node=False, device=2))["link ring0"]
     assert (text.describe_outcome(loss), loss.fenced) == ("unpredictable", ())
 
 
 @pytest.mark.parametrize(("answers", "level"), [(True, "well"), (False, "risk")])
-def test_a_device_that_failed_stands_in_for_no_other(pair, answers, level):
+def test_a_failed_device_is_not_a_fallback_for_another_device(pair, answers, level):
     document = pair.copy()
     device = document.root.find(".//primitive[@id='fence']")
     device.addnext(device.makeelement("primitive", {**device.attrib, "id": "spare"}))

@@ -1,4 +1,4 @@
-"""Whole clusters of two nodes with fencing whose network breaks between the nodes alone, and stays so."""
+"""Two-node clusters with fencing survive a permanent network partition between the nodes."""
 
 from dataclasses import replace
 
@@ -14,7 +14,7 @@ CUT_MS, END_MS = 20_000, 75_000
 
 
 @pytest.mark.parametrize(("seed", "third_party"), [(0, ""), (1, ""), (0, "arbiter"), (0, "ping")])
-def test_one_is_fenced_once_and_the_other_one_serves(seed: int, third_party: str) -> None:
+def test_exactly_one_node_is_fenced_and_the_other_runs_the_services(seed: int, third_party: str) -> None:
     world = World(seed)
     scenario = replace(
         make(seed), nodes=("n1", "n2"), fencing=True, faults=(), marks_at_ms=(), no_quorum_policy="stop",

@@ -1,4 +1,4 @@
-"""A cluster in which some members are of the released version, as long as an update takes."""
+"""A cluster in which some members run a released version, as during a rolling upgrade."""
 
 import pytest
 
@@ -9,7 +9,7 @@ pytestmark = pytest.mark.simulation
 
 
 @pytest.mark.parametrize("seed", range(5000, 5006))
-def test_members_without_the_new_features_break_no_promise(seed: int) -> None:
+def test_members_without_the_new_features_violate_no_invariant(seed: int) -> None:
     with earlier_members("n1", "n4"):
         result = run_seed(seed)
     assert not result.broken, result.broken

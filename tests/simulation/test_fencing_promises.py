@@ -1,4 +1,4 @@
-"""What breaks invariant single-fencing, one small history each."""
+"""Minimal event sequences that satisfy or violate the single-fencing invariant."""
 
 from dataclasses import dataclass, field
 from types import SimpleNamespace
@@ -64,7 +64,7 @@ class History:
         self.watch.ended(self.n1, target, ok=True)
 
 
-def test_a_second_reset_of_a_node_that_is_off_since_the_first_breaks_it() -> None:
+def test_fencing_a_node_that_is_still_off_is_a_violation() -> None:
     history = History()
     history.reset(history.n3)
     history.wait(KNOWN_MS)
@@ -73,7 +73,7 @@ def test_a_second_reset_of_a_node_that_is_off_since_the_first_breaks_it() -> Non
 
 
 @pytest.mark.parametrize("why", ["it was on", "who knew it is gone", "it had a later life", "the other never saw it"])
-def test_a_second_reset_is_right_where(why: str) -> None:
+def test_a_second_fencing_is_allowed_if_the_first_may_be_outdated_or_unknown(why: str) -> None:
     history = History()
     if why == "it had a later life":
         history.n1.members = ("n1", "n2")
@@ -95,7 +95,7 @@ def test_a_second_reset_is_right_where(why: str) -> None:
     history.watch.begins(history.n2, history.n3)
 
 
-def test_a_second_reset_is_right_where_a_later_life_is_heard_of_after_a_pause() -> None:
+def test_a_second_fencing_is_allowed_if_a_later_incarnation_is_seen_after_a_pause() -> None:
     history = History()
     history.reset(history.n3)
     history.n1.controller.life = 2
@@ -103,7 +103,7 @@ def test_a_second_reset_is_right_where_a_later_life_is_heard_of_after_a_pause() 
     history.watch.begins(history.n1, history.n3)
 
 
-def test_a_second_reset_is_right_where_a_dc_asks_for_it_that_never_saw_the_node() -> None:
+def test_a_second_fencing_is_allowed_if_the_dc_never_saw_the_node() -> None:
     history = History()
     history.reset(history.n3)
     history.n1.dc = history.n2.dc = "n2"
@@ -112,7 +112,7 @@ def test_a_second_reset_is_right_where_a_dc_asks_for_it_that_never_saw_the_node(
     history.watch.begins(history.n1, history.n3)
 
 
-def test_a_second_reset_is_right_where_the_executor_died_before_the_answer() -> None:
+def test_a_second_fencing_is_allowed_if_the_executor_died_before_the_reply() -> None:
     history = History()
     history.watch.begins(history.n1, history.n3)
     history.n1.executor = object()
@@ -126,7 +126,7 @@ def test_a_second_reset_is_right_where_the_executor_died_before_the_answer() -> 
         history.watch.begins(history.n1, history.n3)
 
 
-def test_resets_without_end_break_it() -> None:
+def test_a_fencing_loop_is_a_violation() -> None:
     history = History()
     for _ in range(CHAIN_MAX):
         history.reset(history.n3)
@@ -135,7 +135,7 @@ def test_resets_without_end_break_it() -> None:
         history.reset(history.n3)
 
 
-def test_a_node_on_which_something_was_started_may_be_fenced_as_often_as_it_is_lost() -> None:
+def test_a_node_that_ran_resources_may_be_fenced_after_every_loss() -> None:
     history = History()
     for _ in range(2 * CHAIN_MAX):
         history.watch.started(history.n3)
@@ -143,7 +143,7 @@ def test_a_node_on_which_something_was_started_may_be_fenced_as_often_as_it_is_l
         history.n3.boot()
 
 
-def test_a_fencing_beside_that_of_another_member_breaks_it_once_the_dc_could_know() -> None:
+def test_a_concurrent_fencing_is_a_violation_once_the_dc_could_know() -> None:
     history = History()
     history.watch.begins(history.n2, history.n3)
     history.watch.ordered(history.n1, "n3")
@@ -154,7 +154,7 @@ def test_a_fencing_beside_that_of_another_member_breaks_it_once_the_dc_could_kno
     history.watch.ordered(history.n1, "n3")
 
 
-def test_a_dc_knows_at_once_that_its_own_device_is_at_a_node_that_came_back() -> None:
+def test_a_dc_must_not_use_a_rebooted_node_that_it_is_still_fencing() -> None:
     history = History()
     history.watch.begins(history.n1, history.n3)
     history.n3.boot()
@@ -163,7 +163,7 @@ def test_a_dc_knows_at_once_that_its_own_device_is_at_a_node_that_came_back() ->
         history.watch.start_ordered(history.n1, history.n3)
 
 
-def test_a_start_where_a_device_is_at_work_breaks_it_once_the_dc_could_know() -> None:
+def test_a_start_during_fencing_is_a_violation_once_the_dc_could_know() -> None:
     history = History()
     history.watch.begins(history.n1, history.n3)
     history.watch.started(history.n3)

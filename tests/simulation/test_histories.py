@@ -1,4 +1,4 @@
-"""Histories of concurrent clients: what the judge refuses, and seeds that it accepts."""
+"""The linearizability checker rejects invalid client histories and accepts those of real seeds."""
 
 import pytest
 
@@ -34,7 +34,7 @@ def read(at, found, *, controller=1, joined=True, kept_aside=0):
         ([write("kept", 1, 2)], "0", "is lost"),
     ],
 )
-def test_writes_are_judged_by_the_list_at_the_end(writes, end, words):
+def test_writes_are_checked_against_the_final_list(writes, end, words):
     found = list(wrong_writes(writes, tuple(end), "kept".__eq__))
     assert [words in each for each in found] == ([True] if words else [])
 
@@ -52,14 +52,14 @@ def test_writes_are_judged_by_the_list_at_the_end(writes, end, words):
         ([read(4, "0a"), read(5, "0", controller=2)], "without a"),
     ],
 )
-def test_reads_are_judged_by_those_before_and_by_own_writes(reads, words):
+def test_reads_are_checked_against_earlier_reads_and_own_writes(reads, words):
     found = list(wrong_reads([write("a", 2, 3)], reads))
     assert [words in each for each in found] == ([True] if words else [])
 
 
 @pytest.mark.long(seconds=20, watches=("cib/replica.py", "cib/replication/", "lab/simulator/"))
 @pytest.mark.timeout(0)
-def test_histories_hold_all_promises_and_reach_everything():
+def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
     results = run_many(fresh(300, OF_HISTORIES) if FULL else OF_HISTORIES[:20], 2, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)

@@ -79,7 +79,7 @@ def test_a_shutdown_is_not_blamed_on_the_last_change(node):
     assert site.history() == [(f"{node} was shut down", True, ["site"])]
 
 
-def test_a_view_that_overtakes_the_goodbye_is_no_node_loss():
+def test_a_view_that_overtakes_the_leave_announcement_is_not_a_node_loss():
     site = Site()
     site.goodbye_ms = 1000
     site.stop_node("b")
@@ -143,7 +143,7 @@ def test_a_dependent_joins_the_incident_and_is_traced_only_after_the_failover(mo
 
 
 @pytest.mark.parametrize("resource", ["web", ""])
-def test_a_refresh_is_no_outage(resource):
+def test_a_refresh_is_not_an_outage(resource):
     site = Site()
     site.results["b", "web", "monitor"] = (-1, 2000)
     site.clients.refresh(resource)
@@ -168,7 +168,7 @@ def test_services_in_a_guest_share_the_incident_of_its_virtual_machine():
     assert site.history()[earlier:] == [("monitor of vm failed on b (not running)", False, ["site", "vm"])]
 
 
-def test_a_new_group_member_is_no_outage():
+def test_a_new_group_member_is_not_an_outage():
     site = Site()
     site.results["b", "cache", "start"] = (-1, 2000)
     site.add("resources", f'<group id="site">{primitive("cache")}</group>')

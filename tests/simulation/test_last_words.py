@@ -1,4 +1,4 @@
-"""The messaging process of a node dies alone, and nothing fences: nothing is active twice on that account."""
+"""Without fencing, a crash of only the heartbeat daemon does not make any resource active on two nodes."""
 
 import random
 from dataclasses import replace
@@ -20,7 +20,7 @@ def active_twice(cluster: SimulatedCluster) -> list[str]:
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_without_fencing_the_death_of_the_messaging_process_alone_starts_nothing_twice(seed: int) -> None:
+def test_a_heartbeat_crash_without_fencing_starts_no_resource_twice(seed: int) -> None:
     world = World(seed)
     scenario = replace(make(seed), fencing=False, faults=(), marks_at_ms=(), stop_grace_ms=0, no_quorum_policy="stop")
     cluster = SimulatedCluster(world, scenario)

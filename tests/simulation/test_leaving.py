@@ -1,4 +1,4 @@
-"""A process dies in the moment in which a node is told that it may leave: the node leaves, and the DC goes on."""
+"""A node's shutdown completes even if a process dies just as the DC permits it."""
 
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.simulation
 
 
 @pytest.mark.parametrize("victim", ["its controller", "its executor", "the DC"])
-def test_a_node_leaves_whoever_dies_with_the_order_on_its_way(victim):
+def test_a_shutdown_completes_if_a_process_dies_while_the_permission_is_in_transit(victim):
     world = World(1, verbose=True)
     scenario = replace(make(FIRST_WITH_HABITS), nodes=names(3), fencing=False, faults=(), marks_at_ms=())
     cluster = SimulatedCluster(world, scenario)

@@ -1,4 +1,4 @@
-"""A resource is deleted while its stop fails, and its failures are cleaned up: its node can leave in good order."""
+"""A node can shut down cleanly after a resource was deleted during a failed stop and then cleaned up."""
 
 from dataclasses import replace
 
@@ -37,10 +37,10 @@ def has_left(seed: int) -> bool:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_node_leaves_after_the_cleanup_of_what_was_deleted_there(seed: int) -> None:
+def test_a_node_shuts_down_after_the_cleanup_of_a_deleted_resource(seed: int) -> None:
     assert has_left(seed)
 
 
-def test_an_executor_that_does_not_forget_would_be_noticed() -> None:
+def test_the_check_fails_if_the_executor_keeps_the_deleted_resource() -> None:
     with replaced((Executor, "_forget", lambda _executor, _message: None)):
         assert not has_left(0)

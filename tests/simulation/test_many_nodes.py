@@ -1,4 +1,4 @@
-"""Large clusters whose processors take time: one DC at the first try, and a loss that is decided at once."""
+"""Large clusters with simulated CPU costs elect a DC in one round and recover promptly from a node loss."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A connection that moves to another member, with a loss at each of its steps: the machine notices nothing."""
+"""A failure at any step of moving a remote node's connection does not affect the remote node."""
 
 from itertools import count
 
@@ -42,7 +42,7 @@ def notices_nothing(stage, lost):
 @pytest.mark.long(seconds=3, watches=WATCHED)
 @pytest.mark.parametrize("loss", LOSSES)
 @pytest.mark.parametrize("who", ["source", "target"])
-def test_a_member_is_lost(who, loss):
+def test_a_member_fails_during_the_move(who, loss):
     for after_ms in count():
         stage, source, target = moving()
         stage.run(after_ms)
@@ -57,7 +57,7 @@ def test_a_member_is_lost(who, loss):
 
 @pytest.mark.long(seconds=1, watches=WATCHED)
 @pytest.mark.parametrize("after_ms", range(6))
-def test_the_second_attempt_breaks_off_too(after_ms):
+def test_the_second_attempt_is_also_interrupted(after_ms):
     stage, _, target = moving()
     probe = f"r1_monitor_0 on {target}"
     before = ordered(stage, probe)

@@ -1,4 +1,4 @@
-"""The simulator sees small defects in the cores."""
+"""The simulator detects small mutations of the cores."""
 
 import os
 from pathlib import Path
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.simulation
 
 
 @pytest.mark.parametrize("name", MUTATIONS)
-def test_a_mutation_still_fits_the_code(name):
+def test_a_mutation_still_applies_to_the_code(name):
     for file, right, wrong in MUTATIONS[name].changes:
         text = (ROOT / file).read_text()
         assert text.count(right) == 1
@@ -27,7 +27,7 @@ def test_sixty_mutations_have_a_seed_and_the_others_a_reason():
 
 
 @pytest.mark.long(seconds=90, watches=("lab/simulator/",))
-def test_a_mutation_is_still_seen_in_its_seed():
+def test_a_mutation_is_still_detected_by_its_seed():
     """A change of the simulator gives seeds other meanings: then take them out of the file, and have others found."""
     with fresh_processes(os.cpu_count() or 2) as pool:
         seen = {name: pool.submit(first_seen, each, [each.seed]) for name, each in MUTATIONS.items() if each.seed}

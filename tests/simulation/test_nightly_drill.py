@@ -1,4 +1,4 @@
-"""What the nightly drill calls worse, and which change it names for that."""
+"""The nightly drill detects regressions and identifies the configuration change that caused them."""
 
 import pytest
 from msgspec.structs import replace
@@ -42,7 +42,7 @@ def night(document, before=None, kept=(), at=NOW):
 
 
 @pytest.mark.parametrize("guilty", [1, 2, 4])
-def test_of_several_changes_the_one_that_did_it_is_named(running, tmp_path, guilty):
+def test_the_responsible_change_is_identified_among_several(running, tmp_path, guilty):
     rules = [BAN.format(f"rule{n}", "-INFINITY" if n == guilty else "0") for n in range(1, 5)]
     documents = [version(running, 100 + n, *rules[:n]) for n in range(5)]
     first = night(documents[0])
@@ -59,7 +59,7 @@ def test_of_several_changes_the_one_that_did_it_is_named(running, tmp_path, guil
     assert not any(each.cause for each in night(documents[0], third).answers)
 
 
-def test_a_change_that_is_innocent_is_not_named(running, tmp_path):
+def test_an_unrelated_change_is_not_blamed(running, tmp_path):
     documents = [version(running, 100), version(running, 101, BAN.format("harmless", "0"))]
     first, other = night(documents[0]), "n2" if running[0] == "n1" else "n1"
     state = documents[1].root.find(f"status/node_state[@uname='{other}']")
@@ -68,7 +68,7 @@ def test_a_change_that_is_innocent_is_not_named(running, tmp_path):
     assert f"cause: not a configuration change; offline since the last drill: {other}" in alert
 
 
-def test_where_the_steps_are_not_kept_none_is_guessed(running, tmp_path):
+def test_no_change_is_blamed_if_intermediate_versions_are_missing(running, tmp_path):
     first, now = night(version(running, 100)), version(running, 300, BAN.format("ban", "-INFINITY"))
     for kept in ((), stored(tmp_path, [now])):
         assert night(now, first, kept).alert.endswith(
@@ -76,7 +76,7 @@ def test_where_the_steps_are_not_kept_none_is_guessed(running, tmp_path):
         )
 
 
-def test_the_first_one_tells_what_is_wrong_already(running):
+def test_the_first_drill_reports_existing_problems(running):
     alert = night(version(running, 100, BAN.format("ban", "-INFINITY"))).alert
     assert "would leave a down" in alert
     assert "cause" not in alert
@@ -105,5 +105,5 @@ RISK, WRONG = replace(WELL, level="risk"), replace(WELL, level="wrong", down=("a
         (WELL, replace(WRONG, kind="pair"), True),
     ],
 )
-def test_what_is_worse(before, now, worse):
+def test_which_differences_count_as_regressions(before, now, worse):
     assert is_worse(now, before) is worse

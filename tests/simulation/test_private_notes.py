@@ -1,4 +1,4 @@
-"""The promise about private attributes would notice each way to lose one, or to keep one for too long."""
+"""The private-attributes invariant detects attributes that are lost or kept too long."""
 
 import pytest
 
@@ -32,7 +32,7 @@ def lose_a_node_and_a_controller() -> int:
     return cluster.world.reached["orders that found private attributes"]
 
 
-def test_the_real_cores_keep_it() -> None:
+def test_the_real_cores_satisfy_the_invariant() -> None:
     assert lose_a_node_and_a_controller() > 0
 
 
@@ -44,7 +44,9 @@ def test_the_real_cores_keep_it() -> None:
         (PrivateAttributes, "view", nobody_ever_leaves, "an earlier incarnation"),
     ],
 )
-def test_a_defect_breaks_it(monkeypatch: pytest.MonkeyPatch, part: type, method: str, defect, told: str) -> None:
+def test_a_defect_violates_the_invariant(
+    monkeypatch: pytest.MonkeyPatch, part: type, method: str, defect, told: str
+) -> None:
     monkeypatch.setattr(part, method, defect)
     with pytest.raises(InvariantBroken, match=rf"invariant private-attributes .*{told}"):
         lose_a_node_and_a_controller()

@@ -1,4 +1,4 @@
-"""What breaks a promise, one small history each."""
+"""Minimal event sequences that satisfy or violate the simulator's invariants."""
 
 from contextlib import nullcontext
 from types import SimpleNamespace
@@ -31,7 +31,7 @@ def start(view: int, dc: str, *, round_: int = 1) -> Execute:
     return Execute(1, OrderStamp(view, round_, dc, 1), operation)
 
 
-def test_a_start_while_another_node_has_the_resource_breaks_promise_1() -> None:
+def test_a_start_while_another_node_has_the_resource_violates_single_active() -> None:
     resources = watched().resources
     resources.activated("n1", "vip")
     with pytest.raises(InvariantBroken, match=r"invariant single-active .* n1 still has it"):
@@ -42,7 +42,9 @@ def test_a_start_while_another_node_has_the_resource_breaks_promise_1() -> None:
     ("fencing", "holder", "in_maintenance", "allowed"),
     [(False, "n3", True, True), (True, "n3", True, False), (False, "n1", True, False), (False, "n3", False, False)],
 )
-def test_only_an_unfenced_lost_node_in_maintenance_is_exempt_from_promise_1(fencing, holder, in_maintenance, allowed):
+def test_only_an_unfenced_lost_node_in_maintenance_is_exempt_from_single_active(
+    fencing, holder, in_maintenance, allowed
+):
     invariants = Invariants(World(1), Scenario(1, NODES, fencing, (), third_party="arbiter"))
     invariants.membership.installed("n2", BOTH)
     invariants.resources.activated(holder, "vip")
@@ -50,13 +52,13 @@ def test_only_an_unfenced_lost_node_in_maintenance_is_exempt_from_promise_1(fenc
         invariants.resources.activated("n2", "vip", lambda _: in_maintenance)
 
 
-def test_without_fencing_that_is_no_promise() -> None:
+def test_single_active_is_not_checked_without_fencing() -> None:
     resources = watched(fencing=False).resources
     resources.activated("n1", "vip")
     resources.activated("n2", "vip")
 
 
-def test_a_start_after_a_power_cut_that_nobody_confirmed_breaks_promise_5() -> None:
+def test_a_start_after_an_unconfirmed_power_cut_violates_exclusive_claim() -> None:
     resources = watched().resources
     resources.activated("n1", "vip")
     resources.gone("n1", "vip")
@@ -65,7 +67,7 @@ def test_a_start_after_a_power_cut_that_nobody_confirmed_breaks_promise_5() -> N
 
 
 @pytest.mark.parametrize("why", ["fenced", "joined", "stopped by order"])
-def test_a_node_that_is_known_not_to_have_it_lets_others_start_it(why: str) -> None:
+def test_a_resource_may_start_elsewhere_once_its_claim_has_ended(why: str) -> None:
     resources = watched().resources
     resources.activated("n1", "vip")
     resources.gone("n1", "vip")
@@ -79,7 +81,7 @@ def test_a_node_that_is_known_not_to_have_it_lets_others_start_it(why: str) -> N
     resources.activated("n2", "vip")
 
 
-def test_an_order_of_an_earlier_view_breaks_promise_2() -> None:
+def test_a_request_from_an_earlier_view_violates_single_dc() -> None:
     invariants = watched()
     invariants.membership.installed("n1", BOTH)
     with pytest.raises(InvariantBroken, match=r"invariant single-dc .* view 4 in view 5"):
@@ -99,28 +101,28 @@ def after_an_order_of_n1(*restarted: str, dead: str = "") -> Invariants:
 
 
 @pytest.mark.parametrize("restarted", [(), ("n1",), ("n2",)])
-def test_two_dcs_of_one_round_break_promise_2(restarted) -> None:
+def test_two_dcs_in_one_round_violate_single_dc(restarted) -> None:
     invariants = after_an_order_of_n1(*restarted)
     with pytest.raises(InvariantBroken, match=r"invariant single-dc .* both DC"):
         invariants.orders.taken("n2", start(4, "n2"), told_view=4)
 
 
 @pytest.mark.parametrize("restarted", [("n1", "n2"), ("n2",)])
-def test_a_round_that_no_controller_remembers_has_one_dc_anew(restarted) -> None:
+def test_a_round_that_no_controller_remembers_may_have_a_new_dc(restarted) -> None:
     invariants = after_an_order_of_n1(*restarted, dead="n1")
     invariants.orders.taken("n2", start(4, "n2"), told_view=4)
     with pytest.raises(InvariantBroken, match=r"invariant single-dc .* both DC"):
         invariants.orders.taken("n1", start(4, "n1"), told_view=4)
 
 
-def test_a_start_in_a_minority_breaks_promise_2() -> None:
+def test_a_start_in_a_minority_violates_single_dc() -> None:
     invariants = watched()
     invariants.membership.installed("n3", ALONE)
     with pytest.raises(InvariantBroken, match="without quorum"):
         invariants.orders.taken("n3", start(5, "n3"), told_view=5)
 
 
-def test_a_second_vote_for_a_number_breaks_promise_3() -> None:
+def test_a_second_vote_for_a_view_number_violates_replica_agreement() -> None:
     membership = watched().membership
     disk = DurableState(generation=1, voted=16)
     membership.sent("n1", 7, Accept(Member("n1", 1), ViewId(9, "n2")), disk)
@@ -128,17 +130,17 @@ def test_a_second_vote_for_a_number_breaks_promise_3() -> None:
         membership.sent("n1", 7, Accept(Member("n1", 1), ViewId(9, "n3")), disk)
 
 
-def test_a_life_that_is_not_on_disk_breaks_promise_3() -> None:
+def test_a_generation_that_is_not_on_disk_violates_replica_agreement() -> None:
     with pytest.raises(InvariantBroken, match=r"invariant replica-agreement .* disk"):
         watched().membership.sent("n1", 7, Accept(Member("n1", 2), ViewId(9, "n2")), DurableState(1, 16))
 
 
-def test_an_acknowledgement_of_more_disks_than_have_it_breaks_promise_4() -> None:
+def test_acknowledging_more_copies_than_exist_violates_durability() -> None:
     with pytest.raises(InvariantBroken, match="invariant durability"):
         watched().cib.acknowledged("mark-1", kept_on=2, disks=1, all_served=False)
 
 
-def test_what_a_majority_acknowledged_has_to_be_there_and_what_less_did_may_be_kept_aside() -> None:
+def test_only_changes_without_a_majority_may_end_in_a_conflicting_copy() -> None:
     cib = watched(nodes=BOTH.names).cib
     cib.acknowledged("mark-1", kept_on=1, disks=1, all_served=False)
     cib.kept_aside(b'<nvpair id="mark-1"/>')
@@ -149,12 +151,12 @@ def test_what_a_majority_acknowledged_has_to_be_there_and_what_less_did_may_be_k
         cib.agreed("n1", {"mark-1"}, BOTH.names)
 
 
-def test_a_view_for_which_a_member_did_not_vote_breaks_promise_3() -> None:
+def test_a_view_without_a_members_vote_violates_replica_agreement() -> None:
     with pytest.raises(InvariantBroken, match=r"invariant replica-agreement .* n1, n2 did not vote"):
         watched().membership.agreed("n1", BOTH)
 
 
-def test_one_of_three_is_no_majority_and_changes_nothing() -> None:
+def test_one_of_three_nodes_has_no_majority_and_must_not_write() -> None:
     membership = watched().membership
     membership.installed("n3", ALONE)
     with pytest.raises(InvariantBroken, match="invariant single-dc"):
@@ -163,7 +165,7 @@ def test_one_of_three_is_no_majority_and_changes_nothing() -> None:
         membership.judged(Member("n3", 1), Quorum(False, "none", 1, 3, config_writes=True))
 
 
-def test_a_monitor_after_a_stop_breaks_promise_13() -> None:
+def test_a_monitor_after_a_stop_violates_executor_results() -> None:
     executor, operation = watched().executor, start(4, "n1").operation
     monitor = replace(operation, action="monitor", interval_ms=1000)
     executor.taken("n1", monitor)

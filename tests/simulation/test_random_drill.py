@@ -1,4 +1,4 @@
-"""`crm cluster drill --random` finds mistakes of a configuration, and nothing in a sound one."""
+"""`crm cluster drill --random` finds configuration mistakes and reports nothing for a correct configuration."""
 
 import itertools
 import json
@@ -110,7 +110,7 @@ def mistake(kind):
 
 @long(5)
 @pytest.mark.parametrize("kind", MISTAKES)
-def test_the_manual_shows_what_is_found_and_verify_does_not_see(kind, file):
+def test_the_manuals_examples_pass_verify_and_give_the_documented_findings(kind, file):
     text, known = mistake(kind)
     said = run(file(text), "configure verify")
     assert [line for line in said.err.splitlines() if "there is no agent" not in line] == []
@@ -123,7 +123,7 @@ def test_the_manual_shows_what_is_found_and_verify_does_not_see(kind, file):
 
 
 @long(4)
-def test_the_seed_of_a_finding_shows_it_again_in_the_shell(file):
+def test_the_seed_of_a_finding_reproduces_it_in_the_shell(file):
     path = file(mistake("restart")[0])
     first = run(path, "cluster drill --random 0.15 --seed 5 --json")
     (found,) = json.loads(first.out)["found"]
@@ -136,7 +136,7 @@ def test_the_seed_of_a_finding_shows_it_again_in_the_shell(file):
 
 
 @long(2)
-def test_the_shell_reads_ha_cf_and_is_content_with_a_sound_cluster(file, tmp_path):
+def test_the_shell_reads_ha_cf_and_passes_a_correct_cluster(file, tmp_path):
     (config := tmp_path / "etc/ha.d").mkdir(parents=True)
     (config / "ha.cf").write_bytes(ARBITER)
     ran = run(file(NODES + DEVICE + WEB), "cluster drill --random 0.01")
@@ -146,7 +146,7 @@ def test_the_shell_reads_ha_cf_and_is_content_with_a_sound_cluster(file, tmp_pat
 
 
 @long(5)
-def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file):
+def test_a_terminal_shows_progress_and_ctrl_c_prints_a_summary(file):
     ours, theirs = pty.openpty()
     command = [Path(sys.executable).with_name("crm"), "cluster", "drill", "--random", "100", "--seed", "1"]
     environment = os.environ | {"CIB_file": str(file(NODES + DEVICE + WEB))}
@@ -168,7 +168,7 @@ def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file)
     ["--random", "--random 0", "--random nan", "--random 1e3", "--random 10001", "--seed -1", "--seed 1 n1",
      "--random 1 --random 2", "--random 1 --pairs"],
 )  # fmt: skip
-def test_wrong_words_are_refused(file, words):
+def test_invalid_arguments_are_rejected(file, words):
     ran = run(file(""), f"cluster drill {words}")
     assert (ran.failed, ran.out) == (True, "")
     assert "expected" in ran.err
@@ -179,7 +179,7 @@ def test_wrong_words_are_refused(file, words):
     [(WEB, {}, "has no nodes"), (NODES + DEVICE, {}, "has no resources"),
      (NODES + WEB, {"ha_cf": HA_CF + b"keepalive 9\n"}, "ha.cf has errors")],
 )  # fmt: skip
-def test_what_cannot_be_played_is_said(text, known, why):
+def test_a_cluster_that_cannot_be_simulated_is_reported(text, known, why):
     (answer,) = answers(Request(cib(text), NOW, 0, **known))
     assert isinstance(answer, Unplayable)
     assert why in answer.text
@@ -189,18 +189,18 @@ def test_what_cannot_be_played_is_said(text, known, why):
     ("line", "words"),
     [("--ra", ["--random"]), ("--random ", []), ("--random 8 ", ["--json", "--seed"])],
 )
-def test_its_words_are_completed(file, line, words):
+def test_options_are_tab_completed(file, line, words):
     session = ShellSession(FileBackend(str(file(NODES))), path=[LEVEL])
     assert sorted(each.text for each in complete_line(session, f"cluster drill {line}")) == words
 
 
-def test_a_simulator_that_fails_is_no_clean_result(monkeypatch):
+def test_a_simulator_crash_is_reported_as_a_failure(monkeypatch):
     monkeypatch.setattr(random_drill, "PROGRAM", "lab.nothing")
     with pytest.raises(Failure, match=r"the simulator failed: .*lab\.nothing"):
         list(random_drill.run_simulator(Request(b"x" * 1_000_000, NOW, 0)))
 
 
-def test_like_findings_are_told_once_by_the_simplest_seed():
+def test_similar_findings_are_reported_once_with_the_simplest_seed():
     def played(seed, subject, faults):
         chain = (Event(0, "a fault", is_fault=True),) * faults
         return Played(seed, 60_000, ("cut",), (Finding("twice", "no fencing", subject, subject, (), chain),), {})
@@ -228,7 +228,7 @@ def test_like_findings_are_told_once_by_the_simplest_seed():
         (("Filesystem", {"device": "/dev/a/x"}), ("LVM-activate", {"vgname": "a", "lvname": "y"}), False),
     ],
 )
-def test_parameters_tell_what_a_resource_needs(user, base, is_needed):
+def test_dependencies_are_inferred_from_parameters(user, base, is_needed):
     both = [ConfiguredResource(name, "ocf", "heartbeat", *each, {}, "") for name, each in (("u", user), ("b", base))]
     assert [(each.user, each.base) for each in needs_of(both)] == [("u", "b")] * is_needed
 
@@ -286,14 +286,14 @@ def test_mistakes_are_found_with_their_cause(text, known, kind, words):
         (DEVICE + WEB + "primitive far ocf:pacemaker:remote op monitor interval=30s", {}),
     ],
 )
-def test_nothing_is_found_in_sound_clusters(text, known):
+def test_correct_clusters_have_no_findings(text, known):
     tally = drilled(cib(NODES + text), **known)
     assert (tally.found, tally.absent) == ([], {})
     assert tally.faults.total() > 3 * ALL_KINDS
 
 
 @long(2)
-def test_what_is_not_played_is_named():
+def test_features_that_are_not_simulated_are_listed():
     text = (
         "primitive idle ocf:pacekeeper:Dummy\nrsc_ticket there site: idle\n"
         "location fit web rule -inf: state ne good and defined state\nproperty maintenance-mode=true"
@@ -310,7 +310,7 @@ def test_what_is_not_played_is_named():
 
 @long(6)
 @pytest.mark.parametrize("name", names())
-def test_nothing_is_found_in_what_a_wizard_makes(name):
+def test_wizard_configurations_have_no_findings(name):
     wizard = load(name)
     services = [each.example for each in wizard.parameters if each.kind == "service"]
     has_device = name == "sbd" or name.endswith("-fencing")
@@ -328,7 +328,7 @@ def test_nothing_is_found_in_what_a_wizard_makes(name):
         ("bundles.md", "primitive cache "), ("cluster-filesystems.md", "primitive dlm "),
     ],
 )  # fmt: skip
-def test_nothing_is_found_in_what_the_manual_configures(page, words):
+def test_the_manuals_configurations_have_no_findings(page, words):
     text = next(each.text for each in manual.blocks(page) if words in each.text)
     tally = drilled(cib(f"node node1\nnode node2\n{DEVICE}{text}"))
     assert (tally.found, tally.absent) == ([], {})

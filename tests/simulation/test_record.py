@@ -1,9 +1,9 @@
-"""A long run of seeds may be ended and taken up again."""
+"""A long run of seeds can be interrupted and resumed."""
 
 from lab.simulator.__main__ import main, recorded, run_many
 
 
-def test_seeds_that_are_on_record_count_as_done(tmp_path, monkeypatch, capsys):
+def test_recorded_seeds_count_towards_the_total(tmp_path, monkeypatch, capsys):
     record = tmp_path / "seeds"
     done = run_many([1000], 1, None, record)
     assert recorded(record) == done

@@ -68,7 +68,7 @@ def test_results_through_the_former_owner_are_ignored(relayed):
     assert_undisturbed(stage)
 
 
-def test_only_the_owner_can_answer_an_order():
+def test_only_the_owner_can_answer_an_action_request():
     stage, answer = cluster(), OrderDone("1:1:0:uuid", "done")
 
     assert [relay(stage, member, answer) for member in MEMBERS] == [None, answer, None]

@@ -1,4 +1,4 @@
-"""Remote and guest nodes in histories that are played."""
+"""Scripted scenarios with remote and guest nodes."""
 
 import pytest
 
@@ -67,7 +67,7 @@ def test_the_loss_of_the_connecting_member_stops_nothing():
     assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [owner])
 
 
-def test_a_machine_that_nobody_reaches_is_fenced_before_its_service_moves():
+def test_an_unreachable_remote_node_is_fenced_before_its_service_moves():
     stage = running()
 
     stage.cut_links("r1")
@@ -76,7 +76,7 @@ def test_a_machine_that_nobody_reaches_is_fenced_before_its_service_moves():
     assert (fenced(stage), stage.violations) == (["r1"], [])
 
 
-def test_nothing_waits_for_a_machine_that_somebody_had_fenced():
+def test_recovery_does_not_wait_for_a_manually_fenced_remote_node():
     stage = running()
 
     stage.ask("a", Fence(1, "r1", "off"))
@@ -89,7 +89,7 @@ def test_nothing_waits_for_a_machine_that_somebody_had_fenced():
     assert (fenced(stage), stage.violations) == (["r1"], [])
 
 
-def test_a_machine_that_only_its_owner_misses_gets_another():
+def test_a_remote_node_that_only_its_owner_cannot_reach_gets_a_new_owner():
     stage = running()
     owner = stage.remotes["r1"].owner
 
@@ -100,7 +100,7 @@ def test_a_machine_that_only_its_owner_misses_gets_another():
     assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [])
 
 
-def test_without_fencing_a_machine_stops_its_service_before_it_is_started_elsewhere():
+def test_without_fencing_a_remote_node_stops_its_service_before_the_failover():
     stage = running(fencing=False)
 
     stage.cut_links("r1")
@@ -124,7 +124,7 @@ def test_without_fencing_a_lease_outlasts_a_controller_that_hangs(is_dc):
     assert (stage.where("db"), stage.started("db")) == (["r1"], 1)
 
 
-def test_a_machine_that_left_its_service_running_in_maintenance_is_not_taken_for_empty():
+def test_a_remote_node_that_left_its_service_running_in_maintenance_is_not_assumed_empty():
     stage = running(fencing=False)
     stage.clients.set_maintenance(on=True)
     stage.run(3_000)
@@ -138,7 +138,7 @@ def test_a_machine_that_left_its_service_running_in_maintenance_is_not_taken_for
     assert any("stonith_admin --confirm=r1" in line for line in stage.state(stage.acting_dc()).advice)
 
 
-def test_after_maintenance_the_lease_is_counted_on_again():
+def test_the_lease_applies_again_after_maintenance():
     stage = running(fencing=False)
     for on in (True, False):
         stage.clients.set_maintenance(on=on)
@@ -151,7 +151,7 @@ def test_after_maintenance_the_lease_is_counted_on_again():
 
 
 @pytest.mark.parametrize("earlier", ["n1", "n2"])
-def test_remote_nodes_wait_until_all_members_know_them(earlier):
+def test_remote_nodes_wait_until_all_members_support_them(earlier):
     world = World(1)
     cluster = SimulatedCluster(world, Scenario(1, names(3), fencing=True, faults=(), remotes=REMOTES))
     with earlier_members(earlier):
@@ -170,7 +170,7 @@ def feature_sets(stage):
     return {stage.controller(each.name).document.root.get("crm_feature_set") for each in stage.live()}
 
 
-def test_an_earlier_member_that_comes_later_gets_no_connection_and_wins_no_election():
+def test_an_old_version_member_that_joins_later_gets_no_connection_and_wins_no_election():
     stage = running()
     stage.clients.prefer("r1", "a")
     stage.run(3_000)
@@ -186,7 +186,7 @@ def test_an_earlier_member_that_comes_later_gets_no_connection_and_wins_no_elect
     assert any(line.startswith("a runs a version that does not support") for line in stage.state("b").advice)
 
 
-def test_the_document_keeps_earlier_members_from_deciding_only_while_it_has_remote_nodes():
+def test_the_cib_blocks_scheduling_by_old_versions_only_while_it_has_remote_nodes():
     stage = running()
     assert feature_sets(stage) == {WITH_REMOTE_NODES}
 
@@ -197,7 +197,7 @@ def test_the_document_keeps_earlier_members_from_deciding_only_while_it_has_remo
     assert stage.where("db") == []
 
 
-def test_one_of_two_nodes_does_not_begin_to_use_a_machine_of_which_the_other_knows_nothing():
+def test_one_of_two_members_does_not_use_a_remote_node_unknown_to_its_peer():
     stage = Stage("a", "b", cib=cib(REMOTES, fencing=False).replace('<node id="c" uname="c"/>', ""), remotes=REMOTES)
     stage.boot("a", *REMOTES)
     stage.run(10)
@@ -215,7 +215,7 @@ def test_one_of_two_nodes_does_not_begin_to_use_a_machine_of_which_the_other_kno
 
 
 @pytest.mark.parametrize("is_reached", [True, False])
-def test_a_machine_is_probed_or_fenced_at_its_first_use_however_late_that_comes(is_reached):
+def test_a_remote_node_is_probed_or_fenced_at_its_first_use_however_late(is_reached):
     text = (
         cib(REMOTES)
         .replace('<node id="c" uname="c"/>', "")
@@ -242,14 +242,14 @@ def test_a_machine_is_probed_or_fenced_at_its_first_use_however_late_that_comes(
 
 
 @pytest.mark.parametrize("count", [30, pytest.param(300, marks=pytest.mark.long(seconds=20, watches=("remoted/",)))])
-def test_the_connections_of_a_lost_member_are_taken_up_at_once(count):
+def test_the_connections_of_a_lost_member_fail_over_immediately(count):
     loss = lose_a_member(started(count), dc=True)
 
     assert (loss.connections, loss.disturbed) == (count // 3, 0)
     assert loss.to_owned_ms < 2000
 
 
-def test_the_last_of_many_connections_that_a_busy_member_makes_are_not_given_up(monkeypatch):
+def test_a_busy_member_does_not_abandon_the_last_of_many_connections(monkeypatch):
     cluster, free_at, pings = started(60), {}, []
     shaken_hands = SimulatedLink._shaken_hands  # noqa: SLF001
 
@@ -266,7 +266,7 @@ def test_the_last_of_many_connections_that_a_busy_member_makes_are_not_given_up(
     assert (loss.disturbed, pings) == (0, [])
 
 
-def test_a_machine_that_no_member_could_connect_to_is_used_again_when_it_answers():
+def test_an_unreachable_remote_node_is_used_again_when_it_responds():
     stage = running(fencing=False)
     stage.cut_links("r1")
     stage.run(20_000)
@@ -277,7 +277,7 @@ def test_a_machine_that_no_member_could_connect_to_is_used_again_when_it_answers
 
 
 @pytest.mark.parametrize("fencing", [True, False])
-def test_members_that_once_missed_a_machine_take_it_when_its_owner_is_lost(fencing):
+def test_members_that_once_failed_to_connect_take_over_from_a_lost_owner(fencing):
     stage = running(fencing=fencing)
     owner = stage.remotes["r1"].owner
     last = next(name for name in MEMBERS if name != owner)
@@ -294,7 +294,7 @@ def test_members_that_once_missed_a_machine_take_it_when_its_owner_is_lost(fenci
     assert (stage.where("db"), stage.started("db"), "r1" in fenced(stage)) == (["r1"], 1, False)
 
 
-def test_an_owner_without_quorum_leaves_the_majority_time_to_take_the_machine():
+def test_an_owner_without_quorum_gives_the_majority_time_to_take_over():
     stage = running(fencing=False)
     owner = stage.remotes["r1"].owner
 
@@ -307,7 +307,7 @@ def test_an_owner_without_quorum_leaves_the_majority_time_to_take_the_machine():
     assert (stage.where("db"), stage.started("db")) == (["r1"], 1)
 
 
-def test_an_owner_without_quorum_stops_what_nobody_takes():
+def test_an_owner_without_quorum_stops_the_resources_if_no_member_takes_over():
     stage = running()
 
     stage.install(stage.remotes["r1"].owner)
@@ -315,7 +315,7 @@ def test_an_owner_without_quorum_stops_what_nobody_takes():
     assert stage.run_until(lambda: not stage.where("db")) < 10_000
 
 
-def test_a_machine_that_loses_its_owner_amid_its_stop_is_stopped_by_another():
+def test_another_member_completes_a_remote_nodes_shutdown_if_its_owner_is_lost():
     stage = running()
     stage.results["r1", "db", "stop"] = (-1, 2_000)
     stage.remotes["r1"].stop_messaging()
@@ -327,7 +327,7 @@ def test_a_machine_that_loses_its_owner_amid_its_stop_is_stopped_by_another():
     assert (fenced(stage), stage.violations) == ([], [])
 
 
-def test_a_restart_of_its_software_in_maintenance_stops_nothing_on_a_machine():
+def test_restarting_the_remote_daemon_in_maintenance_stops_no_resource():
     stage = running()
     stage.clients.set_maintenance(on=True)
     stage.run(3_000)
@@ -364,7 +364,7 @@ def test_a_planned_move_of_a_connection_restarts_nothing(how):
 
 
 @pytest.mark.parametrize(("live", "starts"), [(True, 1), (False, 2)])
-def test_a_guest_moves_with_what_runs_in_it(live, starts):
+def test_a_guest_moves_together_with_its_resources(live, starts):
     stage = running((GUEST,), live=live)
     target = another(stage.where(LAUNCHER)[0])
 
@@ -385,7 +385,7 @@ def test_a_guest_is_started_elsewhere_when_its_host_is_fenced():
     assert fenced(stage) == [host]
 
 
-def test_a_guest_that_is_not_reached_is_restarted_and_no_device_is_asked():
+def test_an_unreachable_guest_is_restarted_without_a_fence_device():
     stage = running((GUEST,))
 
     stage.cut_links(GUEST)
@@ -398,7 +398,7 @@ def test_a_guest_that_is_not_reached_is_restarted_and_no_device_is_asked():
 
 @pytest.mark.parametrize("is_reached", [True, False])
 @pytest.mark.parametrize("stop", [(1, 50), (-1, 4000)], ids=["fails", "slow"])
-def test_a_service_leaves_a_failed_guest_only_when_that_has_stopped(stop, is_reached):
+def test_a_service_leaves_a_failed_guest_only_after_the_guest_has_stopped(stop, is_reached):
     stage = running((GUEST, "r2"), fencing=False)
     (host,) = stage.where(LAUNCHER)
     stage.results[host, LAUNCHER, "stop"] = stop
@@ -419,7 +419,7 @@ def test_a_service_leaves_a_failed_guest_only_when_that_has_stopped(stop, is_rea
 
 
 @pytest.mark.parametrize("fencing", [False, True])
-def test_a_refresh_of_what_a_guest_runs_in_starts_nothing_twice(fencing):
+def test_refreshing_a_guests_virtual_machine_starts_no_resource_twice(fencing):
     stage = running((GUEST, "r2"), fencing=fencing)
     (host,) = stage.where(LAUNCHER)
     stage.results[host, LAUNCHER, "monitor"] = (-1, 500)
@@ -431,7 +431,7 @@ def test_a_refresh_of_what_a_guest_runs_in_starts_nothing_twice(fencing):
 
 
 @pytest.mark.parametrize("live", [False, True])
-def test_a_guest_that_died_amid_a_refresh_is_started_again(live):
+def test_a_guest_that_died_during_a_refresh_is_restarted(live):
     stage = running((GUEST, "r2"), live=live)
     (host,) = stage.where(LAUNCHER)
 
@@ -443,7 +443,7 @@ def test_a_guest_that_died_amid_a_refresh_is_started_again(live):
     assert stage.violations == []
 
 
-def test_the_death_of_its_hosts_controller_stops_nothing_in_a_guest():
+def test_a_controller_crash_on_the_host_stops_nothing_in_a_guest():
     stage = running((GUEST,))
 
     stage.kill_controller(stage.where(LAUNCHER)[0])
@@ -470,7 +470,7 @@ def test_the_loss_of_the_member_to_which_a_connection_moves_stops_nothing(claime
 
 
 @pytest.mark.parametrize("node", ["r2", "nowhere-0"])
-def test_a_machine_is_not_believed_about_a_bundle_that_was_not_put_there(monkeypatch, node):
+def test_a_remote_node_is_not_trusted_about_a_bundle_that_was_not_placed_there(monkeypatch, node):
     agent = AgentName("ocf", "heartbeat", "Dummy")
     start = Operation(f"invented@{node}", agent, "start", 0, 1000, {}, container="box")
     done = Finished(1, 1, start, None, 0, OperationStatus.DONE, "", "", 0, 0, 0, 0)
@@ -505,7 +505,7 @@ def delete(stage, name):
     ("remotes", "name", "controller_dies", "resets"),
     [(REMOTES, "r1", False, []), (REMOTES, "r1", True, ["r1"]), ((GUEST, "r2"), LAUNCHER, True, [])],
 )
-def test_a_service_leaves_a_node_that_is_deleted_under_it(remotes, name, controller_dies, resets):
+def test_a_service_moves_when_its_node_is_deleted(remotes, name, controller_dies, resets):
     stage = running(remotes)
     owner = stage.remotes[remotes[0]].owner
 
@@ -519,7 +519,7 @@ def test_a_service_leaves_a_node_that_is_deleted_under_it(remotes, name, control
 
 
 @pytest.mark.parametrize("still_ms", [3000, 4200, 6000])
-def test_a_machine_is_not_fenced_because_a_dc_that_stood_still_has_asked_nobody(still_ms):
+def test_a_stalled_dc_does_not_fence_a_remote_node_without_probing_it(still_ms):
     stage = running()
     stage.clients.prefer("r1", "b")
     stage.run_until(lambda: stage.remotes["r1"].owner == "b")

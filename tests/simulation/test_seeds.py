@@ -1,4 +1,4 @@
-"""Seeds of the simulator: those that once failed, and others that reach everything."""
+"""Runs the regression seeds, and sets of seeds that must cover all required events."""
 
 import os
 import subprocess
@@ -40,13 +40,13 @@ IN_TURN = [pytest.param(seed, marks=pytest.mark.long(seconds=4)) for seed in REG
 
 
 @pytest.mark.parametrize("seed", [*IN_TURN, *REGRESSIONS[-NEWEST:]])
-def test_a_seed_that_once_failed_holds_all_promises(seed: int) -> None:
+def test_a_regression_seed_satisfies_all_invariants(seed: int) -> None:
     result = run_seed(seed)
     assert not result.broken, result.broken
 
 
 @pytest.mark.timeout(0)
-def test_seeds_hold_all_promises_and_reach_everything() -> None:
+def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
     """The same ones in every ordinary run; with `--full`, and by `python -m lab.simulator`, fresh ones."""
     seeds: Iterable[int] = ORDINARY_SEEDS
     if FULL:
@@ -58,14 +58,14 @@ def test_seeds_hold_all_promises_and_reach_everything() -> None:
 
 
 @pytest.mark.timeout(0)
-def test_combined_seeds_hold_all_promises_and_reach_everything() -> None:
+def test_combined_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
     seeds = fresh(FULL_SEEDS // 20, COMBINED) if FULL else [COMBINED[each] for each in (4, 11, 12, 14, 29)]
     results = run_many(seeds, os.cpu_count() or 2, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
 
 
-def test_scenarios_are_as_hard_as_they_should_be() -> None:
+def test_scenarios_meet_the_minimum_difficulty() -> None:
     scenarios = [make(seed) for seed in range(500)]
     assert {len(scenario.nodes) for scenario in scenarios} == {2, 3, 5}
     assert sum(len(scenario.faults) for scenario in scenarios) / len(scenarios) >= 8

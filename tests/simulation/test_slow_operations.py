@@ -1,7 +1,7 @@
-"""Clusters in which starts and stops take up to half a minute while processes die, nodes change and settings too.
+"""Clusters whose starts and stops take up to 30 s while processes crash and nodes and settings change.
 
-Promise 10 is watched in all of it. Here is what it is for: what has nothing to do with a slow operation is recovered
-within a bounded time, and in the end everything has been decided.
+The transition-isolation invariant is checked throughout. Resources that are unrelated to a slow operation must
+recover within a bounded time, and all deferred actions must eventually run.
 """
 
 import random
@@ -76,7 +76,7 @@ class Played:
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_slow_operations_hold_up_nothing_else_and_are_followed_by_what_they_held_up(seed: int) -> None:
+def test_slow_operations_delay_only_related_actions_which_run_afterwards(seed: int) -> None:
     played = Played(seed)
     cluster = played.cluster
     for _ in range(12):

@@ -1,4 +1,4 @@
-"""What breaks invariant current-view, one small history each."""
+"""Minimal event sequences that satisfy or violate the current-view invariant."""
 
 import pytest
 
@@ -41,7 +41,7 @@ def test_a_view_with_a_silent_member_may_last_for_twice_deadtime() -> None:
 @pytest.mark.parametrize(
     ("word", "why"), [(beat(Member("n2", 2), None, 0), "has restarted"), (beat(OTHER, None), "has left it")]
 )
-def test_a_view_that_a_heartbeat_shows_to_be_over_may_last_for_deadtime(word: Heartbeat, why: str) -> None:
+def test_a_view_that_a_heartbeat_shows_to_be_outdated_may_last_for_deadtime(word: Heartbeat, why: str) -> None:
     watch = in_a_view()
     watch.received(word)
     goes_on_until(watch, DEADTIME_MS)
@@ -49,7 +49,7 @@ def test_a_view_that_a_heartbeat_shows_to_be_over_may_last_for_deadtime(word: He
         goes_on_until(watch, DEADTIME_MS + 1)
 
 
-def test_the_time_in_which_a_node_stood_still_does_not_count() -> None:
+def test_time_spent_paused_does_not_count() -> None:
     watch = in_a_view()
     watch.world.run(DEADTIME_MS)
     watch.resumed()
@@ -58,7 +58,7 @@ def test_the_time_in_which_a_node_stood_still_does_not_count() -> None:
         goes_on_until(watch, 3 * DEADTIME_MS + 1)
 
 
-def test_a_vote_for_a_proposal_that_is_wrong_about_the_voter_breaks_it() -> None:
+def test_voting_for_a_proposal_with_the_wrong_previous_view_is_a_violation() -> None:
     watch, view = in_a_view(), View(7, "n2", (ME, OTHER))
     watch.received(Propose(OTHER, view, (3, 6)))
     with pytest.raises(InvariantBroken, match="previous view as 3 instead of 4"):

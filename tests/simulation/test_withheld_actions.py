@@ -1,4 +1,4 @@
-"""Withholding an action always leads to another decision."""
+"""Withholding an action always leads to another scheduler run."""
 
 from itertools import pairwise
 
@@ -22,7 +22,7 @@ def withhold_everything(monkeypatch):
     monkeypatch.setattr(RemoteNodes, "admit", admit)
 
 
-def test_decisions_repeat_with_backoff_until_nothing_is_withheld(monkeypatch):
+def test_scheduler_runs_repeat_with_backoff_until_nothing_is_withheld(monkeypatch):
     stage = cluster()
     withhold_everything(monkeypatch)
     stage.graphs.clear()

@@ -21,7 +21,7 @@ def an_arbiter_agrees_with_everybody() -> AbstractContextManager[None]:
     def judge(_arbiter: Arbiter, _vote: CastingVote, ask: Ask, _now: Milliseconds, *, known: bool) -> CastingVote:
         return CastingVote(ask.sender.name, ask.view)
 
-    return replaced((Arbiter, "_judge", judge))
+    return replaced((Arbiter, "_next_vote", judge))
 
 
 def a_silent_arbiter_is_taken_for_none() -> AbstractContextManager[None]:

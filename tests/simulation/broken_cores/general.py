@@ -95,7 +95,7 @@ def reused_generation() -> AbstractContextManager[None]:
         again = replace(asked, generation=max(1, asked.generation), voted=asked.voted + 16)
         return promises._save(again)  # noqa: SLF001
 
-    return replaced((DurableStateTracker, "begin_life", begin))
+    return replaced((DurableStateTracker, "allocate_generation", begin))
 
 
 def vote_before_fsync() -> AbstractContextManager[None]:
@@ -169,7 +169,7 @@ def leftovers_not_awaited() -> AbstractContextManager[None]:
 
 def what_is_in_flight_is_decided_about() -> AbstractContextManager[None]:
     """Schedule actions for resources that still depend on pending operations."""
-    return replaced((pengine.worker, "beside", lambda graph, _cluster, _components, _busy: graph))
+    return replaced((pengine.worker, "without_in_flight_conflicts", lambda graph, _cluster, _components, _busy: graph))
 
 
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {

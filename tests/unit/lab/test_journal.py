@@ -1,4 +1,4 @@
-"""What the lab makes of the agents' journal."""
+"""Detection of double starts in the journal of the lab's agents."""
 
 from pathlib import Path
 
@@ -28,7 +28,7 @@ def test_a_start_while_another_node_has_the_resource_is_found(tmp_path: Path) ->
     assert double_starts(entries) == ["1.05: web starts on n2 while n1 has it"]
 
 
-def test_a_stop_that_failed_leaves_the_resource_where_it_was(tmp_path: Path) -> None:
+def test_a_failed_stop_leaves_the_resource_active(tmp_path: Path) -> None:
     entries = read(
         journal(
             tmp_path,

@@ -1,4 +1,4 @@
-"""Shells on nodes of a cluster that goes on running."""
+"""Commands on the nodes of a cluster that the demo left running."""
 
 import subprocess
 from pathlib import Path

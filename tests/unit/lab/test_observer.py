@@ -1,4 +1,4 @@
-"""What the lab's observer makes of the stream of changes."""
+"""The lab's status recorder follows the stream of CIB changes."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -31,9 +31,7 @@ class Replaced:
         yield ClusterState(1, "n1", "n1", "S_IDLE", 2, ("n1", "n2"), True, "majority", True, (0, 2, 0), idle=True)
 
 
-def test_a_document_that_is_replaced_as_a_whole_does_not_end_the_watch(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+def test_recording_continues_after_the_whole_cib_is_replaced(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(Client, "connect", lambda _directories: Replaced())
     observer = Observer(lambda: NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
     sight = observer.wait("both are there", lambda seen: seen.members == ("n1", "n2"), 0, 5)

@@ -1,4 +1,4 @@
-"""What a soak makes of its seed and of what it saw."""
+"""The soak test's generation of rounds and evaluation of results."""
 
 import json
 
@@ -9,12 +9,12 @@ from lab.soak.rounds import FAULTS, draw
 from lab.soak.soak import outage
 
 
-def test_a_seed_gives_the_same_rounds_whenever_it_is_asked():
+def test_a_seed_always_gives_the_same_rounds():
     assert [draw(7, number) for number in range(50)] == [draw(7, number) for number in range(50)]
     assert draw(7, 1) != draw(8, 1)
 
 
-def test_every_kind_of_fault_is_drawn_and_can_be_told():
+def test_every_kind_of_fault_is_drawn_and_has_a_description():
     rounds = [draw(1, number) for number in range(300)]
     assert {fault.kind for one in rounds for fault in one.faults} == {kind for kind, _ in FAULTS}
     assert {one.device for one in rounds} == {"quick", "slow", "late"}
@@ -27,7 +27,7 @@ def test_the_outage_is_the_longest_gap_that_ended_since_the_faults_began():
     assert outage([], since=0.0) == 0.0
 
 
-def test_a_line_that_is_being_written_is_no_acknowledgement(tmp_path):
+def test_an_incomplete_line_is_not_an_acknowledgement(tmp_path):
     notes = tmp_path / "notes"
     notes.write_text("1 10.000\n2 10.030\n3 10.0")
     assert noted(notes) == [(1, 10.0), (2, 10.03)]
@@ -43,7 +43,7 @@ def test_the_summary_names_the_worst_outage_with_its_cause_and_the_seed():
     assert json.loads(as_json(result))["worst"]["cause"] == "power cut"
 
 
-def test_a_lost_row_something_twice_no_rest_and_a_defect_each_count_as_failure():
+def test_data_loss_split_brain_failed_recovery_and_internal_errors_each_fail_the_test():
     assert SoakResult(seed=1, nodes=2).good
     for trouble in ({"lost": [5]}, {"twice": ["fs on both"]}, {"unrest": "two DCs"}, {"defects": ["node1: Traceback"]}):
         result = SoakResult(seed=1, nodes=2, **trouble)
