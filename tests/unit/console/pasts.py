@@ -78,7 +78,7 @@ class Node(TestClient):
         self.guarded = RequestGuard(application(PageThread()), (), self)
         super().__init__(self.guarded, f"http://{HOST}")
 
-    async def let_in(self, request: Request) -> RequestContext | Response:
+    async def authenticate(self, request: Request) -> RequestContext | Response:
         """See `Authenticator`."""
         return self._visitor
 

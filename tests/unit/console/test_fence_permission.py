@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.console.clusters import LOST
 from tests.unit.console.test_a_part import STATUS, WEB, as_alice
-from tests.unit.console.test_emergencies import Person
+from tests.unit.console.test_emergencies import FROM_HERE, Person
 
 
 @pytest.mark.parametrize(
@@ -17,7 +17,8 @@ def test_fence_buttons_and_previews_follow_write_access(tmp_path: Path, writable
         for node in ("n1", "n2"):
             await person.opens(f"/nodes/{node}")
             assert ("node.fence" in person.page) == (node in allowed)
-            preview = await person.browser.get(f"/act?action=node.fence&name={node}")
+            request = {"action": "node.fence", "name": node}
+            preview = await person.browser.post("/api/v1/previews", json=request, headers=FROM_HERE)
             assert preview.status_code == (200 if node in allowed else 403)
         assert ("Manual fencing confirmation" in await person.opens("/fencing")) == ("n2" in allowed)
 
