@@ -16,5 +16,5 @@ Run one with `.venv/bin/python -m bench.NAME`:
 - `memory`: memory and CPU use of an idle node
 
 The comparison needs Debian's pacemaker, pacemaker-cli-utils, corosync and resource-agents packages, and is skipped
-without them. Benchmarks that use the lab need root. The results are in docs/design/figures.md.
+without them. Benchmarks that use the lab need root. The results are in docs/user/performance.md.
 """

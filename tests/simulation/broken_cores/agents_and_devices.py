@@ -23,7 +23,7 @@ from stonith.agent_metadata import FenceAgentMetadata
 from stonith.device import Device
 
 
-def what_was_cut_off_is_let_in_again() -> AbstractContextManager[None]:
+def reboot_unfences_the_node() -> AbstractContextManager[None]:
     """Emulate a reboot with `off` and `on`, even for a fabric device whose `on` unfences the node."""
 
     def sequence(
@@ -35,12 +35,12 @@ def what_was_cut_off_is_let_in_again() -> AbstractContextManager[None]:
     return replaced((stonith.fencing_plan, "_sequence", sequence))
 
 
-def levels_know_nodes_by_exact_case() -> AbstractContextManager[None]:
+def fencing_levels_are_case_sensitive() -> AbstractContextManager[None]:
     """Match fencing levels case-sensitively, so that only one of two power supplies is switched off."""
     return replaced((stonith.topology, "is_same_node", lambda one, other: one == other))
 
 
-def stops_speak_to_what_is_configured_now() -> AbstractContextManager[None]:
+def stop_uses_current_parameters() -> AbstractContextManager[None]:
     """Stop a resource with its current parameters instead of those with which it was started."""
 
     def first_step(_operation: Operation, _started: StartParameters | None) -> ExecutionStep:
@@ -49,7 +49,7 @@ def stops_speak_to_what_is_configured_now() -> AbstractContextManager[None]:
     return replaced((lrmd.start_parameters, "first_step", first_step))
 
 
-def an_odd_exit_code_is_no_result() -> AbstractContextManager[None]:
+def reserved_exit_code_loses_the_result() -> AbstractContextManager[None]:
     """Treat an agent's exit code as a lost result if it equals the internal code for "unknown"."""
     real = lrmd.results.outcome_of
 
@@ -61,7 +61,7 @@ def an_odd_exit_code_is_no_result() -> AbstractContextManager[None]:
     return replaced((lrmd.results, "outcome_of", outcome_of))
 
 
-def stops_look_at_their_own_mount_alone() -> AbstractContextManager[None]:
+def stop_ignores_a_busy_resource() -> AbstractContextManager[None]:
     """Make agents report a successful stop while the resource is still in use."""
     return replaced((SimulatedResources, "_sees_what_holds", lambda _resources, _resource: False))
 
@@ -69,10 +69,10 @@ def stops_look_at_their_own_mount_alone() -> AbstractContextManager[None]:
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {
     make.__name__: make
     for make in (
-        what_was_cut_off_is_let_in_again,
-        levels_know_nodes_by_exact_case,
-        stops_speak_to_what_is_configured_now,
-        an_odd_exit_code_is_no_result,
-        stops_look_at_their_own_mount_alone,
+        reboot_unfences_the_node,
+        fencing_levels_are_case_sensitive,
+        stop_uses_current_parameters,
+        reserved_exit_code_loses_the_result,
+        stop_ignores_a_busy_resource,
     )
 }

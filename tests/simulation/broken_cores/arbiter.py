@@ -15,7 +15,7 @@ from ipc.time_units import Milliseconds
 from lab.simulator.replacing import replaced
 
 
-def an_arbiter_agrees_with_everybody() -> AbstractContextManager[None]:
+def arbiter_grants_every_vote() -> AbstractContextManager[None]:
     """Make the arbiter grant its vote to every node that asks."""
 
     def judge(_arbiter: Arbiter, _vote: CastingVote, ask: Ask, _now: Milliseconds, *, known: bool) -> CastingVote:
@@ -24,11 +24,11 @@ def an_arbiter_agrees_with_everybody() -> AbstractContextManager[None]:
     return replaced((Arbiter, "_next_vote", judge))
 
 
-def a_silent_arbiter_is_taken_for_none() -> AbstractContextManager[None]:
+def unreachable_arbiter_is_ignored() -> AbstractContextManager[None]:
     """Make a node continue if the arbiter does not reply, even if its peer has the vote."""
-    return replaced((ArbitersVote, "_goes_without", lambda _vote: True))
+    return replaced((ArbitersVote, "", lambda _vote: True))
 
 
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {
-    make.__name__: make for make in (an_arbiter_agrees_with_everybody, a_silent_arbiter_is_taken_for_none)
+    make.__name__: make for make in (arbiter_grants_every_vote, unreachable_arbiter_is_ignored)
 }

@@ -167,7 +167,7 @@ def leftovers_not_awaited() -> AbstractContextManager[None]:
     return replaced((Executor, "_adopt", lambda _executor, _leftover, _saved: None))
 
 
-def what_is_in_flight_is_decided_about() -> AbstractContextManager[None]:
+def pending_operations_ignored_by_scheduler() -> AbstractContextManager[None]:
     """Schedule actions for resources that still depend on pending operations."""
     return replaced((pengine.worker, "without_in_flight_conflicts", lambda graph, _cluster, _components, _busy: graph))
 
@@ -188,6 +188,6 @@ CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {
         the_dcs_own_cib_always_wins,
         actions_do_not_wait_for_their_inputs,
         leftovers_not_awaited,
-        what_is_in_flight_is_decided_about,
+        pending_operations_ignored_by_scheduler,
     )
 }

@@ -13,7 +13,7 @@ from pengine.status import migration_history, status_reader
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 
-def a_guest_is_only_where_it_was_seen() -> AbstractContextManager[None]:
+def migration_target_is_ignored() -> AbstractContextManager[None]:
     """Make the scheduler ignore that a migrating guest may already be on its target."""
 
     def add_target(_cluster: Cluster, _resource: Resource, _target: Node, *, failed: bool) -> None:
@@ -21,10 +21,10 @@ def a_guest_is_only_where_it_was_seen() -> AbstractContextManager[None]:
 
     return replaced(
         (migration_history, "_add_target", add_target),
-        (status_reader, "settle_possible_arrivals", lambda _cluster: None),
+        (status_reader, "resolve_possible_arrivals", lambda _cluster: None),
     )
 
 
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {
-    a_guest_is_only_where_it_was_seen.__name__: a_guest_is_only_where_it_was_seen
+    migration_target_is_ignored.__name__: migration_target_is_ignored
 }

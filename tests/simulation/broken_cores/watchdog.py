@@ -14,7 +14,7 @@ from lab.simulator.replacing import replaced
 from stonith.watchdog_fencing import NotCertain, WatchdogFencing
 
 
-def others_take_over_before_the_watchdog_strikes() -> AbstractContextManager[None]:
+def failover_before_the_watchdog_fires() -> AbstractContextManager[None]:
     """Treat a lost node as reset half a second after the majority has excluded it."""
 
     def down_at(own_resets: WatchdogFencing, target: str, life: int) -> Milliseconds:
@@ -26,7 +26,7 @@ def others_take_over_before_the_watchdog_strikes() -> AbstractContextManager[Non
     return replaced((WatchdogFencing, "down_at", down_at))
 
 
-def a_watchdog_is_fed_by_who_is_alone() -> AbstractContextManager[None]:
+def isolated_node_feeds_its_watchdog() -> AbstractContextManager[None]:
     """Make a node feed its watchdog even if it has lost contact with the majority."""
 
     def holds(_promise: ResetPromise, _voters: Collection[str], _down: Collection[str], _now: Milliseconds) -> bool:
@@ -36,5 +36,5 @@ def a_watchdog_is_fed_by_who_is_alone() -> AbstractContextManager[None]:
 
 
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {
-    make.__name__: make for make in (others_take_over_before_the_watchdog_strikes, a_watchdog_is_fed_by_who_is_alone)
+    make.__name__: make for make in (failover_before_the_watchdog_fires, isolated_node_feeds_its_watchdog)
 }
