@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from unittest.mock import patch
 
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.arbiter_vote import ArbitersVote
@@ -15,7 +16,7 @@ from ipc.time_units import Milliseconds
 from lab.simulator.replacing import replaced
 
 
-def arbiter_grants_every_vote() -> AbstractContextManager[None]:
+def arbiter_grants_every_vote() -> AbstractContextManager[object]:
     """Make the arbiter grant its vote to every node that asks."""
 
     def judge(_arbiter: Arbiter, _vote: CastingVote, ask: Ask, _now: Milliseconds, *, known: bool) -> CastingVote:
@@ -24,11 +25,11 @@ def arbiter_grants_every_vote() -> AbstractContextManager[None]:
     return replaced((Arbiter, "_next_vote", judge))
 
 
-def unreachable_arbiter_is_ignored() -> AbstractContextManager[None]:
+def unreachable_arbiter_is_ignored() -> AbstractContextManager[object]:
     """Make a node continue if the arbiter does not reply, even if its peer has the vote."""
-    return replaced((ArbitersVote, "", lambda _vote: True))
+    return patch.object(ArbitersVote, "is_dispensed_with", True)
 
 
-CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {
+CORES: dict[str, Callable[[], AbstractContextManager[object]]] = {
     make.__name__: make for make in (arbiter_grants_every_vote, unreachable_arbiter_is_ignored)
 }
