@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cib.values.scalars import interval_ms_or, leading_integer
+from lab.drill.model import SWITCH_NOTHING
 from lab.drill.observer import DrillObserver
 from lab.simulator.fence_devices import METADATA, Power
 from lab.simulator.machine import SimulatedMachine
@@ -18,7 +19,6 @@ FENCING_MS = 2_000
 UNDER_WAY_MS = 500
 """How long before the power cut a device receives its command. It then proceeds even if the requester dies."""
 DUMP_AWAITED_S = 60
-SWITCH_NOTHING = ("null", "fence_dummy", "fence_heuristics_ping")
 _ASK_THE_NODE = ("ssh", "external/ssh", "suicide")
 _OFF = ("off", "poweroff", "disable")
 _ANSWER_MS = (5, 50)

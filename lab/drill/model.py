@@ -30,6 +30,8 @@ from pengine.working_set.cluster_model import Cluster, Resource
 
 PROMOTION_SCORE = 100
 """The promotion score of every instance if the CIB status has none."""
+SWITCH_NOTHING = ("null", "fence_dummy", "fence_heuristics_ping")
+"""The fence agents that report success without powering off the node."""
 _HANDS_OFF = {"maintenance-mode": False, "maintenance": False, "is-managed": True, "is-managed-default": True}
 """The options that can disable resource management, each with the value that enables it."""
 _OF_ITS_PAST = ("dc-uuid", "have-quorum", "execution-date", "no-quorum-panic", "crm_feature_set")

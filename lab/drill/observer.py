@@ -8,8 +8,7 @@ from typing import NamedTuple
 from crmd.events import Scheduled
 from ipc.log.record import Note
 from lab.drill.dependencies import Need
-from lab.drill.devices import SWITCH_NOTHING
-from lab.drill.model import ClusterModel, configured_name
+from lab.drill.model import SWITCH_NOTHING, ClusterModel, configured_name
 from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.inspection import MachineView, ProcessView

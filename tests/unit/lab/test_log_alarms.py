@@ -2,7 +2,7 @@
 
 import pytest
 
-from ipc.note import Note, render
+from ipc.log.record import Note, render
 from lab.namespaces.settled import ALARMS
 
 CHILD = {"process": "crmd", "pid": 7}
