@@ -157,7 +157,7 @@ def test_random_configure_commands(seed: int) -> None:
         ("configure primitive x ocf:pacekeeper:Dumy", True, "there is no agent"),
         ("configure primitive x ocf:pacekeeper:IPaddr2", True, "needs the parameter 'ip'"),
         ("configure primitive x ocf:pacekeeper:Dummy faek=1", False, "does not know the parameter"),
-        ("configure; erase; property stonith-enabled=false", True, "stop first"),
+        ("configure; erase; property stonith-enabled=false", True, "stop resources before you remove them"),
         ("configure import n1=keepalived.conf", True, "the nodes are not ready"),
         ("configure; node n4; node n5", True, "votes change one node at a time"),
         ("configure primitive x ocf:pacekeeper:Dummy; resource stop x; configure tag t x", False, ""),
@@ -186,13 +186,13 @@ def test_quorum_is_required_unless_forced() -> None:
     cluster = cluster_with(*BASE)
     isolate(cluster, "n1")
     assert "no quorum" in compare(cluster, "resource stop a").err
-    assert "on the disks of 1 node" in compare(cluster, "resource stop a", force=True).err
+    assert "stored on only 1 node" in compare(cluster, "resource stop a", force=True).err
 
 
 def test_requests_that_act_never_reach_the_controller() -> None:
     cluster = cluster_with(*BASE)
     for line in ("node fence n2", "node clearstate n2", "resource refresh a", "resource restart a"):
-        assert "this asks the cluster to act" in crm(cluster, line, dry_run=True, force=True).err
+        assert "this command requests an action from the cluster" in crm(cluster, line, dry_run=True, force=True).err
 
 
 def test_an_older_controller_gives_a_partial_check_with_a_warning() -> None:

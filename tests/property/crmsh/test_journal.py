@@ -90,7 +90,7 @@ def test_what_follows_a_new_object_is_found_around_it(monkeypatch):
         return [(copy.text, sorted(copy.notices)) for copy in played(seed)]
 
     around = {seed: outcomes(seed) for seed in seeds()}
-    assert any("now is about" in notice for found in around.values() for notice in found[-1][1])
+    assert any("now refers to" in notice for found in around.values() for notice in found[-1][1])
     monkeypatch.setattr(working_copy, "ObjectScope", lambda index, name, members: None)
     for seed, found in around.items():
         assert outcomes(seed) == found, seed

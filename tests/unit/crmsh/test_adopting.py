@@ -94,8 +94,8 @@ def test_ha_cf_has_every_node_on_every_link():
     ("changed", "told"),
     [
         (CONF.replace("ring0_addr: 10.0.0.1", "ring0 10.0.0.1"), "corosync.conf:12: 'ring0 10.0.0.1'"),
-        (CONF + "}\n", "'}' without a section"),
-        (CONF.removesuffix("}\n"), "the section 'quorum' has no end"),
+        (CONF + "}\n", "unmatched '}'"),
+        (CONF.removesuffix("}\n"), "the section 'quorum' is not closed"),
         ("totem {\n}\n", "there is no nodelist"),
     ],
 )
@@ -127,7 +127,7 @@ def test_what_the_file_leaves_to_corosync_is_asked_of_it(conf, keys):
 def test_a_node_that_corosync_has_not_met_is_not_left_behind(conf):
     asked = read_corosync_conf(conf, "corosync.conf", lambda: RUNTIME.format("").splitlines()[0])
     (found,) = objections(asked, theirs().section("configuration"), "a", None)
-    assert "which address b has" in found.text
+    assert "cannot determine the address of b" in found.text
 
 
 def test_every_node_makes_the_same_key_and_another_cluster_another_one():
@@ -179,29 +179,30 @@ def test_a_quorum_device_sbd_and_a_machine_of_another_name_are_refused():
         CONF.removesuffix("}\n") + "    device {\n        model: net\n    }\n}\n", "corosync.conf"
     )
     found = list(objections(conf, theirs().section("configuration"), "x", Sbd(has_disks=True, watches_cluster=True)))
-    assert [each.text.split()[0] for each in found] == ["the", "sbd", "this"]
+    for finding, subject in zip(found, ("quorum device", "sbd", "host name"), strict=True):
+        assert subject in finding.text
 
 
 def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkeypatch):
     """Not in maintenance, in which nobody would look after the services; and the next node may be the first."""
     done = []
-    for name in ("set_option", "forget_option", "wait_until_idle", "stop", "start", "unmark"):
+    for name in ("set_option", "delete_option", "wait_until_idle", "stop", "start", "unmark"):
         monkeypatch.setattr(
-            from_pacemaker.other_manager, name, lambda *words, name=name, **_: done.append((name, *words))
+            from_pacemaker.pacemaker_control, name, lambda *words, name=name, **_: done.append((name, *words))
         )
-    monkeypatch.setattr(from_pacemaker.other_manager, "enabled", lambda: ("pacemaker",))
+    monkeypatch.setattr(from_pacemaker.pacemaker_control, "enabled", lambda: ("pacemaker",))
     monkeypatch.setattr(from_pacemaker, "_files", lambda *_: [File("config", "ha.cf", b"node a\n", 0o644)])
-    monkeypatch.setattr(from_pacemaker.machine, "release", list)
-    monkeypatch.setattr(from_pacemaker.other_manager, "read_cib", theirs)
+    monkeypatch.setattr(from_pacemaker.system_setup, "release", list)
+    monkeypatch.setattr(from_pacemaker.pacemaker_control, "read_cib", theirs)
     monkeypatch.setattr(systemd_settings, "CARRIED", tmp_path / "carried/adopted.conf")
     monkeypatch.setattr(drop_in, "UNITS", tmp_path)
 
     def fail() -> None:
         raise Failure(1, "there is no room")
 
-    monkeypatch.setattr(from_pacemaker.machine, "claim", fail)
-    monkeypatch.setattr(from_pacemaker.service, "stop", lambda: None)
-    monkeypatch.setattr(from_pacemaker.service, "enable", lambda wanted=True: True)
+    monkeypatch.setattr(from_pacemaker.system_setup, "claim", fail)
+    monkeypatch.setattr(from_pacemaker.node_service, "stop", lambda: None)
+    monkeypatch.setattr(from_pacemaker.node_service, "enable", lambda wanted=True: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     before = from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "corosync.conf"), b"k" * 256, theirs())
     with pytest.raises(Failure, match="no room"):
@@ -210,7 +211,7 @@ def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkey
     assert not (directories.state / FROM_PACEMAKER).exists(), "there is nothing to go back from"
     assert done[-4:] == [
         ("start", ("pacemaker",)),
-        ("forget_option", from_pacemaker.FIRST_NODE_OPTION),
+        ("delete_option", from_pacemaker.FIRST_NODE_OPTION),
         ("unmark",),
         ("set_option", "maintenance-mode", "false"),
     ]
@@ -250,7 +251,7 @@ def test_secrets_come_as_pacemaker_reads_them_and_go_back_signed(tmp_path, monke
     assert len(list(cib_secrets.rollback_objections({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2
     needs = '<instance_attributes id="i"><nvpair id="n" name="key" value="lrm://"/></instance_attributes>'
     (told,) = cib_secrets.missing(theirs(DB.format("Dummy", needs)), cib_secrets.read_pacemaker_secrets())
-    assert "no value for key of db" in told
+    assert "cannot run db, because the secret parameter key is missing" in told
 
 
 def test_a_ticket_is_brought_again_only_where_it_has_changed():
@@ -308,7 +309,8 @@ def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files
         f"EnvironmentFile=-{unit_files}/default",
         'Environment="PACEKEEPER_KEEP=https_proxy"',
     )
-    assert [each.split()[1] for each in found.left] == ["TimeoutStopSec=", "ExecStartPre=", "PCMK_node_start_state"]
+    for notice, setting in zip(found.left, ("TimeoutStopSec=", "ExecStartPre=", "PCMK_node_start_state"), strict=True):
+        assert setting in notice
 
 
 def test_units_go_back_without_an_order_that_their_manager_does_not_know(unit_files):

@@ -11,10 +11,10 @@ from tests.unit.crmsh.test_constraints_follow import CLUSTER, configure
 @pytest.mark.parametrize(
     ("configured", "kind", "why"),
     [
-        ("select nodes", "fencing", "its select leaves them out"),
-        ("meta services=true select nodes", "fencing", "its select leaves them out"),
-        ("", "service", "that takes the meta attribute services=true"),
-        ("meta services=only select nodes", "node", "its meta attribute services=only leaves them out"),
+        ("select nodes", "fencing", "its select clause excludes them"),
+        ("meta services=true select nodes", "fencing", "its select clause excludes them"),
+        ("", "service", "they require the meta attribute services=true"),
+        ("meta services=only select nodes", "node", "its meta attribute services=only excludes them"),
         ("meta services=true", "service", ""),
     ],
 )
@@ -24,4 +24,4 @@ def test_what_leaves_a_kind_out_is_named(tmp_path: Path, configured: str, kind: 
     configure(cib, f"alert log /bin/true {configured}")
     ran = run(cib, f"alert test log {kind}")
     assert not ran.failed, ran.err
-    assert ran.err.partition(f"the cluster does not tell 'log' of {kind} events: ")[2].strip() == why
+    assert ran.err.partition(f"the cluster does not send {kind} events to 'log': ")[2].strip() == why

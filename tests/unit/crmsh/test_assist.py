@@ -41,8 +41,8 @@ def test_nothing_that_runs_notices_its_template(cib: Path) -> None:
 def test_a_template_is_for_one_agent_and_for_primitives_without_one(cib: Path) -> None:
     lines = ("primitive a Dummy", "primitive b apache", "primitive c Dummy", "group g c", "assist template c")
     said = run(cib, "configure", *lines, *(f"assist template {words}" for words in ("a b", "c a", "g", "x"))).err
-    assert "these have several: Dummy, apache" in said
-    assert "'c' has the template 'template-dummy-1' already" in said
+    assert "same agent, but they use Dummy, apache" in said
+    assert "'c' already uses the template 'template-dummy-1'" in said
     assert "'g' is a group" in said
     assert "there is no primitive 'x'" in said
 

@@ -113,7 +113,7 @@ def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     monkeypatch.setattr(node_service, "run_program", lambda command: done.append(" ".join(command)))
     monkeypatch.setattr(member_client, "release_unit", lambda: None)
     monkeypatch.setattr(restoring.processes, "stop", lambda: done.append("stop corosync"))
-    monkeypatch.setattr(restoring.processes, "follow_device", lambda: None)
+    monkeypatch.setattr(restoring.processes, "sync_qdevice", lambda: None)
     return done
 
 
@@ -179,7 +179,7 @@ def test_links_follow_new_addresses_and_other_names_of_interfaces() -> None:
     swapped = plan_restore(SMALL, machine(), {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
     assert [link.address for link in swapped.config.links] == ["10.0.0.2", "10.0.0.1"]
     (finding,) = plan_restore(SMALL, machine("n2", replace(ETH0, address="10.0.0.9")), {}, "file").findings
-    assert finding.text == "n2 has the address 10.0.0.9 on eth0, the nodes had 10.0.0.1, 10.0.0.2"
+    assert finding.text == "the address of n2 on eth0 is 10.0.0.9, but the backup lists 10.0.0.1, 10.0.0.2"
     with pytest.raises(Failure, match=r"no ucast line has the address 10\.0\.0\.7"):
         plan_restore(SMALL, machine(), {"10.0.0.7": "10.0.0.1"}, "file")
 
@@ -193,13 +193,17 @@ def test_a_file_that_named_the_other_node_alone_serves_both() -> None:
 @pytest.mark.parametrize(
     ("backup", "name", "text"),
     [
-        (SMALL, "n3", "this machine is called n3"),
+        (SMALL, "n3", "the host name n3 does not match"),
         (replace(SMALL, cib=b"<cib"), HERE, "cib.xml"),
-        (replace(SMALL, cib=CIB.replace(b"<constraints/>", b"<nonsense/>")), HERE, "no configuration that this"),
-        (replace(SMALL, files=SMALL.files[:1]), HERE, "no node can start"),
-        (replace(SMALL, files=SMALL.files[1:]), HERE, "no node can start"),
+        (replace(SMALL, cib=CIB.replace(b"<constraints/>", b"<nonsense/>")), HERE, "not a valid configuration"),
+        (replace(SMALL, files=SMALL.files[:1]), HERE, "ha.cf or authkeys has errors"),
+        (replace(SMALL, files=SMALL.files[1:]), HERE, "ha.cf or authkeys has errors"),
         (replace(SMALL, files=(*SMALL.files, SavedFile("machine", "etc/motd", b"", 0o644))), HERE, "machine/etc/motd"),
-        (replace(SMALL, files=(*SMALL.files, SavedFile("state", "heartbeat.state", b"", 0o600))), HERE, "nothing that"),
+        (
+            replace(SMALL, files=(*SMALL.files, SavedFile("state", "heartbeat.state", b"", 0o600))),
+            HERE,
+            "does not need",
+        ),
     ],
 )
 def test_a_backup_that_makes_no_node_of_this_machine_is_refused(backup: Backup, name: str, text: str) -> None:
@@ -223,19 +227,19 @@ def repacked(change: dict[str, bytes | None], kind: bytes = tarfile.REGTYPE) -> 
 @pytest.mark.parametrize(
     ("data", "text"),
     [
-        (b"", "is no backup"),
-        (CIB, "is no backup"),
-        (gzip.compress(CIB), "is no backup"),
+        (b"", "is not a cluster backup"),
+        (CIB, "is not a cluster backup"),
+        (gzip.compress(CIB), "is not a cluster backup"),
         (to_bytes(SMALL)[:-3], "is damaged"),
-        (repacked({"backup.json": None}), "it has no backup.json"),
+        (repacked({"backup.json": None}), "backup.json is missing"),
         (repacked({"backup.json": b"{}"}), "pacekeeper_backup"),
-        (repacked({"backup.json": json.dumps({"pacekeeper_backup": 2}).encode()}), "install the version that made it"),
+        (repacked({"backup.json": json.dumps({"pacekeeper_backup": 2}).encode()}), "Install the version that created"),
         (repacked({"config/authkeys": None}), "'config/authkeys' is missing"),
-        (repacked({"cib.xml": CIB + b" "}), "'cib.xml' is not what was saved"),
-        (repacked({"config/more": b""}), "'config/more' was not saved with it"),
-        (repacked({"config/../../more": b""}), "no plain file inside it"),
-        (repacked({"/more": b""}), "no plain file inside it"),
-        (repacked({"config/authkeys": b""}, tarfile.SYMTYPE), "no plain file inside it"),
+        (repacked({"cib.xml": CIB + b" "}), "checksum of 'cib.xml' does not match"),
+        (repacked({"config/more": b""}), "unlisted file 'config/more'"),
+        (repacked({"config/../../more": b""}), "not a regular file with a path inside"),
+        (repacked({"/more": b""}), "not a regular file with a path inside"),
+        (repacked({"config/authkeys": b""}, tarfile.SYMTYPE), "not a regular file with a path inside"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -258,9 +262,9 @@ def test_what_is_too_large_is_neither_written_nor_read(monkeypatch: pytest.Monke
     large = replace(SMALL, files=(*SMALL.files, SavedFile("config", "large", bytes(2 << 20), 0o600)))
     data = to_bytes(large)
     monkeypatch.setattr(archive, "BYTES_MAX", 1 << 20)
-    with pytest.raises(Failure, match="the largest is config/large"):
+    with pytest.raises(Failure, match="the largest file is config/large"):
         to_bytes(large)
-    with pytest.raises(Failure, match="holds more than 1 MiB"):
+    with pytest.raises(Failure, match="is larger than 1 MiB"):
         from_bytes(data, "file")
 
 
@@ -298,13 +302,13 @@ def test_a_stopped_node_is_saved_for_its_owner_alone_and_over_nothing_but_a_back
     assert "/usr/local/lib/pager\n" in crm(f"cluster backup {file} --dry-run")[1]
     assert not file.exists()
     file.write_text("notes")
-    assert "exists and is no backup" in crm(f"cluster backup {file}")[1]
+    assert "exists and is not a backup" in crm(f"cluster backup {file}")[1]
     assert file.read_text() == "notes"
     for force in ("-F", ""):
         file.chmod(0o644)
         done, said = crm(f"cluster backup {force} {file}")
         assert (done, file.stat().st_mode & 0o777) == (True, 0o600)
-        assert "another one may have a newer configuration" in said
+        assert "another node may have a newer configuration" in said
     assert b'id="pager"' in creation.read(file).cib
     assert files_of(old) == before
 
@@ -312,7 +316,7 @@ def test_a_stopped_node_is_saved_for_its_owner_alone_and_over_nothing_but_a_back
 def test_a_backup_without_a_secret_is_not_made(crm, old: Path, tmp_path: Path) -> None:
     (old / "var/lib/pacekeeper/secrets/own/password").unlink()
     done, said = crm(f"cluster backup {tmp_path}/file")
-    assert (done, "no value of the secret password of own" in said, (tmp_path / "file").exists()) == (
+    assert (done, "no value for the secret parameter password of own" in said, (tmp_path / "file").exists()) == (
         False,
         True,
         False,
@@ -344,17 +348,17 @@ def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_p
     monkeypatch.setattr(surviving_nodes, "_BEATS", 50)
     before = files_of(old)
     done, said = crm(f"cluster restore {force} {tmp_path}/file")
-    assert (done, f"another machine called {HERE} runs" in said, files_of(old)) == (False, True, before)
+    assert (done, f"another machine named {HERE} is running" in said, files_of(old)) == (False, True, before)
 
 
 @pytest.mark.parametrize(
     ("line", "text"),
     [
         ("backup", "the file is missing"),
-        ("backup one two", "'two' is too much"),
+        ("backup one two", "unexpected argument 'two'"),
         ("restore --all file", "unknown option '--all'"),
         ("restore file 10.0.0.1", "expected a node's old and new address"),
-        ("restore file 10.0.0.1=10.0.0.3 10.0.0.2=10.0.0.3", "expected each address once"),
+        ("restore file 10.0.0.1=10.0.0.3 10.0.0.2=10.0.0.3", "each address may be given only once"),
         ("restore /nonexistent", "cannot read /nonexistent"),
     ],
 )
@@ -372,7 +376,7 @@ def test_a_cluster_of_ipv6_is_restored_in_another_network() -> None:
     assert [(link.device, link.address) for link in node.config.links] == [("ens3", "fd11::2"), ("ens3", "fd11::1")]
     assert node.findings == ()
     (finding,) = plan_restore(backup, here, {}, "saved").findings
-    assert finding.text.endswith("link on eth0, and this machine has no such interface with an IPv6 address")
+    assert finding.text.endswith("link on eth0, but this machine has no such interface with an IPv6 address")
 
 
 def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, tmp_path: Path, no_systemd) -> None:
@@ -389,7 +393,10 @@ def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, 
     saved = from_bytes(to_bytes(creation.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert "corosync" in saved.origin.packaged.values()
     there = machine(interface=replace(ETH0, address="10.0.0.2"))
-    assert "had the address 10.0.0.1" in plan_restore(saved, there, {}, "file").findings[0].text
+    assert (
+        "the address 10.0.0.1, which this machine does not have"
+        in plan_restore(saved, there, {}, "file").findings[0].text
+    )
     with pytest.raises(Failure, match=r"no node with the address 10\.9\.9\.9"):
         plan_restore(saved, there, {"10.9.9.9": "10.0.0.2"}, "file")
 

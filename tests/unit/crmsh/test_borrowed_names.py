@@ -69,4 +69,4 @@ def test_pacemakerd_says_what_agents_compare_and_starts_nothing(capsys: Captured
     assert pacemakerd.main(["--features"]) == exit_codes.OK
     assert " Supporting v3." in capsys.readouterr().out
     assert pacemakerd.main([]) == exit_codes.USAGE
-    assert "'heartbeat start' starts this node" in capsys.readouterr().err
+    assert "does not start the cluster: run 'heartbeat start'" in capsys.readouterr().err

@@ -88,10 +88,10 @@ def test_parameters_are_checked_by_the_agent(cib: Path, capsys: pytest.CaptureFi
 @pytest.mark.parametrize(
     ("arguments", "code", "said"),
     [
-        (["--force-start", "-r", "site"], 3, "'site' is a group, which has no agent: name a primitive in it"),
+        (["--force-start", "-r", "site"], 3, "'site' is a group and has no agent: specify one of its primitives"),
         (["--force-start", "-r", "dbb"], 105, "there is no resource 'dbb'; did you mean 'db'?"),
         (["--validate"], 64, "--validate needs a resource (-r), or --class and --agent"),
-        (["--force-check", "-r", "db", "state"], 64, "'state' is no NAME=VALUE"),
+        (["--force-check", "-r", "db", "state"], 64, "'state' is not in the form NAME=VALUE"),
         (["--force-promote", "-r", "db", "-T", "200ms"], 1, "Error occurred"),
     ],
 )

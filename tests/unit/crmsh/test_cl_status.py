@@ -19,7 +19,7 @@ STATUS = Status(
     view=View(3, "n1", (Member("n1", 1), Member("n2", 1))),
     quorum=NO_QUORUM,
     links=(LinkStatus("bcast eth0", ("n2",)), LinkStatus("ping 192.0.2.1", ("192.0.2.1",))),
-    processes=(("lrmd", "attached (pid 2)"), ("crmd", "restarting")),
+    processes=(("lrmd", "running (pid 2)"), ("crmd", "restarting")),
 )
 
 
@@ -71,4 +71,4 @@ def test_where_heartbeat_does_not_run(capsys: pytest.CaptureFixture[str]) -> Non
     assert cl_status.main(["hbstatus"]) == 1
     assert capsys.readouterr().out == "Heartbeat is stopped on this machine.\n"
     assert cl_status.main(["listnodes"]) == 1
-    assert "heartbeat does not run" in capsys.readouterr().err
+    assert "heartbeat is not running" in capsys.readouterr().err

@@ -49,7 +49,7 @@ def test_a_wrong_line_is_told_with_its_number_and_the_others_are_kept(cib: Path)
 def test_messages_never_get_into_the_answer(cib: Path) -> None:
     ran = run(cib, "configure", "ms m db", "show m")
     assert ran.out == "clone m db \\\n\tmeta promotable=true\n"
-    assert "INFO: ms m is written in its current form" in ran.err
+    assert "INFO: ms m was converted to its current equivalent" in ran.err
 
 
 def test_a_new_error_refuses_the_commit_once_and_force_writes_it(cib: Path) -> None:
@@ -80,8 +80,8 @@ def test_an_error_that_was_there_before_is_a_warning_and_does_not_refuse_a_chang
 
 def test_deleting_a_resource_takes_its_constraints_along_and_says_so(cib: Path) -> None:
     ran = run(cib, "configure", "delete db", "show")
-    assert "rsc_location db-on-beta removed: it was about db" in ran.err
-    assert "rsc_order db-first removed: it was about db" in ran.err
+    assert "rsc_location db-on-beta removed: it referred to db" in ran.err
+    assert "rsc_order db-first removed: it referred to db" in ran.err
     assert "db" not in ran.out
 
 
@@ -196,8 +196,8 @@ def test_the_preview_says_what_would_be_done(cib: Path) -> None:
 
 def test_unknown_commands_are_answered_with_the_nearest_one(cib: Path) -> None:
     assert "configure.shwo: No such command; did you mean 'show'?" in run(cib, "configure shwo").err
-    assert "start: No such command; it is in resource, cluster: 'resource start'" in run(cib, "start vip").err
-    assert "configure.site: No such command; it is at the top" in run(cib, "configure", "site").err
+    assert "start: No such command; it exists in resource, cluster: try 'resource start'" in run(cib, "start vip").err
+    assert "configure.site: No such command; it is a top-level command" in run(cib, "configure", "site").err
 
 
 def test_xml_of_some_objects_leaves_the_others_alone(
@@ -239,7 +239,7 @@ def test_a_kind_of_object_can_be_shortened_where_a_person_types(cib: Path) -> No
 
 def test_a_command_of_the_resource_level_makes_no_primitive(cib: Path) -> None:
     ran = run(cib, "configure", "resource start vip", "resource x Dummy", "show x")
-    assert "'resource start' is a command of the level resource: 'cd /' goes to the top" in ran.err
+    assert "'resource start' is not available inside 'configure': run 'cd /' first" in ran.err
     assert '"resource" is accepted as "primitive"' in ran.err
     assert ran.out == "primitive x Dummy\n"
     assert 'id="start"' not in ran.cib
@@ -266,23 +266,23 @@ def test_edited_text_replaces_the_objects_and_a_fault_in_it_loses_nothing(
     monkeypatch.setenv("EDITOR", "sed -i s/params/parms/")
     ran = run(cib, "configure edit vip")
     assert "the edited text:2: syntax in primitive" in ran.err
-    assert "the edited text was not taken over" in ran.err
+    assert "the edited text was not applied" in ran.err
     assert "op monitor interval=33s" in run(cib, "configure show vip").out
 
 
 def test_a_name_without_a_value_that_looks_like_a_keyword_is_told(cib: Path) -> None:
     ran = run(cib, "configure primitive p Dummy params fake=1 opp monitor")
-    assert "'monitor' cannot stand behind 'opp', which has no value: expected NAME=VALUE; did you mean 'op'?" in ran.err
+    assert "'monitor' cannot follow 'opp', which has no value: expected NAME=VALUE; did you mean 'op'?" in ran.err
     ran = run(cib, "configure primitive p Dummy params fake=1 opp")
-    assert "'opp' of 'p' is taken as a name without a value; did you mean 'op'?" in ran.err
+    assert "'opp' in 'p' is parsed as a name without a value; did you mean 'op'?" in ran.err
     assert "INFO" not in run(cib, "configure primitive q Dummy params verbose").err
 
 
 def test_a_misspelt_option_is_taken_and_told(cib: Path) -> None:
     ran = run(cib, "configure property stonith-enabld=true my-own=1", "configure rsc_defaults target-rol=Started")
-    assert "the cluster has no option 'stonith-enabld'; did you mean 'stonith-enabled'?" in ran.err
+    assert "unknown cluster option 'stonith-enabld'; did you mean 'stonith-enabled'?" in ran.err
     assert ran.err.count("stonith-enabld'; did you mean") == 1
-    assert "the cluster has no option 'my-own'\n" in ran.err
+    assert "unknown cluster option 'my-own'\n" in ran.err
     assert "does not know the meta attribute 'target-rol'; did you mean 'target-role'?" in ran.err
 
 
@@ -313,7 +313,7 @@ def test_a_simulation_tells_more_where_that_is_asked_for(cib: Path) -> None:
     assert "start db on alpha\n" in ran.out
     assert "db allocation score on alpha: 0" in ran.out
     assert "alpha capacity:" in ran.out
-    assert "ptest: unknown word 'x': expected scores, utilization" in ran.err
+    assert "ptest: unknown argument 'x': expected scores, utilization" in ran.err
 
 
 def test_values_of_secret_names_are_masked_wherever_objects_are_shown(cib: Path) -> None:
@@ -337,8 +337,8 @@ def test_what_show_printed_can_be_loaded_without_losing_secrets(cib: Path, tmp_p
     for method in ("update", "replace", "push"):
         ran = run(cib, f"configure load {method} {text}")
         assert 'name="passwd" value="geheim"' in ran.cib
-        assert "passwd of p keeps its value, which was masked" in ran.err
-        assert "passwd of web has the value ******" in ran.err
+        assert "passwd of p was masked in the input and keeps its previous value" in ran.err
+        assert "passwd of web is set to ******" in ran.err
 
 
 def test_an_edited_text_that_can_not_be_taken_over_is_not_lost(
@@ -348,8 +348,8 @@ def test_an_edited_text_that_can_not_be_taken_over_is_not_lost(
     monkeypatch.setenv("EDITOR", "sh -c 'echo \"primitve x Dummy\" >>$0; sed -i s/Dummy/Stateful/ $0'")
     ran = run(cib, "configure edit db web")
     kept = tmp_path / "cache/crm/edited.crm"
-    assert "the edited text:3: 'primitve' is not a kind of object; did you mean 'primitive'?" in ran.err
-    assert f"it is in {kept}" in ran.err
+    assert "the edited text:3: 'primitve' is not an object type; did you mean 'primitive'?" in ran.err
+    assert f"the text is saved in {kept}" in ran.err
     assert "Stateful" in kept.read_text()
     assert "Stateful" not in ran.cib
 
@@ -383,7 +383,7 @@ def test_a_file_in_another_encoding_is_refused_with_its_line(cib: Path, tmp_path
     file = tmp_path / "text"
     file.write_bytes("primitive x Dummy\nprimitive y Dummy params fake=grün\n".encode("latin-1"))
     advice = f"save it as UTF-8, or convert it: iconv -f iso-8859-1 -t utf-8 {file}"
-    assert run(cib, "configure", f"load {file}").err == f"ERROR: 2: {file}:2: this is no UTF-8 text; {advice}\n"
+    assert run(cib, "configure", f"load {file}").err == f"ERROR: 2: {file}:2: the file is not valid UTF-8; {advice}\n"
 
 
 def test_a_file_without_objects_replaces_nothing(cib: Path, tmp_path: Path) -> None:
@@ -391,4 +391,4 @@ def test_a_file_without_objects_replaces_nothing(cib: Path, tmp_path: Path) -> N
     (tmp_path / "empty").write_text("")
     ran = run(cib, "configure", f"load replace {tmp_path}/empty", "show db")
     assert ran.out == "primitive db Dummy\n"
-    assert "holds no objects; nothing was taken over ('erase' empties the configuration)" in ran.err
+    assert "contains no objects; nothing was loaded (to empty the configuration, use 'erase')" in ran.err

@@ -30,14 +30,14 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.parametrize(
     ("words", "says"),
     [
-        ("0", "'0' is no port"),
-        ("7630 7631", "'7631' is too much"),
-        ("--al", "'--al' is not understood"),
-        ("--at /ha", "which proxy has it there"),
+        ("0", "invalid port '0'"),
+        ("7630 7631", "unexpected argument '7631'"),
+        ("--al", "unknown option '--al'"),
+        ("--at /ha", "--at requires --behind"),
         ("--behind proxy.example", "expected the proxy's IP address, found 'proxy.example'"),
         ("--behind 10.0.0.1 --at ha", "expected a path like /ha, found 'ha'"),
         ("--behind 10.0.0.1 --at /ha/..", "expected a path like /ha"),
-        ("--behind", "a value has to follow"),
+        ("--behind", "--behind requires a value"),
     ],
 )
 def test_options_that_mean_nothing_are_refused_before_anything_is_done(cib: Path, words: str, says: str) -> None:
@@ -54,7 +54,7 @@ def test_other_nodes_get_the_users_first_and_then_a_console_like_this_one(
     other_machines(root, files, monkeypatch, refusing="beta", programs={"crm": crm})
     out, err = io.StringIO(), io.StringIO()
     session = ShellSession(FileBackend(str(cib)), out_stream=out, err_stream=err)
-    with pytest.raises(CommandError, match="the console does not run on beta; there: crm console enable"):
+    with pytest.raises(CommandError, match="the console was not started on beta; run 'crm console enable' there"):
         enable_others(session, ["7631", "--behind", "10.0.0.1"])
     assert "https://gamma:7631 by: crm console enable 7631 --behind 10.0.0.1" in out.getvalue()
 
@@ -65,16 +65,16 @@ def test_a_certificate_of_ones_own_is_looked_at_before_browsers_see_it(cib: Path
     good, other = (issue_for_browsers(ca, key, ["shop.example"]) for _ in range(2))
     begin = other.index(b"-----BEGIN CERT")
     for content, says in (
-        (b"nonsense", "no private key and certificate"),
-        (good[: good.index(b"-----BEGIN CERT")], "no certificate in it"),
-        (good[: good.index(b"-----BEGIN CERT")] + other[begin:], "the key is not that of the first certificate"),
+        (b"nonsense", "cannot read a private key and a certificate"),
+        (good[: good.index(b"-----BEGIN CERT")], "no PEM certificate"),
+        (good[: good.index(b"-----BEGIN CERT")] + other[begin:], "key does not match the first certificate"),
     ):
         (cib.parent / "own.pem").write_bytes(content)
         assert says in run(cib, "console certificate own.pem").err
         assert not place.exists()
     (cib.parent / "own.pem").write_bytes(good)
-    assert "but for shop.example" in run(cib, "console certificate own.pem").err
+    assert "(subject alternative names: shop.example)" in run(cib, "console certificate own.pem").err
     assert (place.read_bytes(), place.stat().st_mode & 0o777) == (good, 0o600)
-    assert "makes its own again" in run(cib, "console certificate --remove").err
+    assert "reverted to the generated certificate" in run(cib, "console certificate --remove").err
     assert not place.exists()
-    assert "there is none of your own" in run(cib, "console certificate --remove").err
+    assert "no custom certificate is installed" in run(cib, "console certificate --remove").err

@@ -28,7 +28,7 @@ def test_a_token_is_shown_once_and_kept_as_a_digest(cib: Path) -> None:
     secret = made.out.strip()
     assert secret.startswith("pk_")
     assert len(secret) > 40
-    assert "shown this once" in made.err
+    assert "shown only once" in made.err
     assert "'crm cluster remote copy'" in made.err
     assert secret not in (cib.parent / "remote" / USERS).read_text()
     digest = sha256(secret.encode()).hexdigest()
@@ -37,7 +37,7 @@ def test_a_token_is_shown_once_and_kept_as_a_digest(cib: Path) -> None:
     assert 0 <= known.ends - 2 * 86_400 - known.made <= time.time() - known.made < 60
     assert run(cib, "cluster remote show").out.endswith("alice: 1 certificate, 1 token\n")
     listed = run(cib, "console token").out
-    assert listed.startswith(f"{digest[:8]}  alice: looks only, made ")
+    assert listed.startswith(f"{digest[:8]}  alice: read-only, created ")
 
 
 def test_a_token_ends_by_a_word_and_with_its_user(cib: Path) -> None:
@@ -57,8 +57,8 @@ def test_a_token_ends_by_a_word_and_with_its_user(cib: Path) -> None:
         ("alice bob", "usage: console token"),
         ("alice --days 0", "expected 1 to 3650, found '0'"),
         ("alice --days 99999999999", "expected 1 to 3650"),
-        ("alice --days", "a value has to follow"),
-        ("alice --lok", "'--lok' is not understood"),
+        ("alice --days", "--days requires a value"),
+        ("alice --lok", "unknown option '--lok'"),
         ("alice --revoke 1", "usage: console token"),
         ("--look", "usage: console token"),
     ],

@@ -82,7 +82,7 @@ def with_xml(cib: Path, resources: str, constraints: str, tags: str = "") -> Non
 def test_all_that_names_what_is_cloned_names_the_clone(cib: Path, cloning: str, named: str, cloned: str) -> None:
     configure(cib, *(["group g a b"] if cloned == "g" else []), *typed(named))
     ran = configure(cib, cloning.format(cloned))
-    assert f"location l now is about cl, not {named}" in ran.err
+    assert f"location l now refers to cl instead of {named}" in ran.err
     assert shown(cib) == about("cl")
     assert crm_verify.main(["-x", str(cib)]) == 0
     configure(cib, "delete site")
@@ -119,7 +119,7 @@ def test_so_do_the_forms_and_texts_of_a_draft(cib: Path) -> None:
     by_form, by_text = (WorkingCopy.from_bytes(cib.read_bytes()) for _ in range(2))
     by_form.put(parse_line("clone cl g"))
     replace_from_text(by_text, "group g a b\nclone cl g", by_text.find_all("g"))
-    assert by_form.notices == by_text.notices == ["location l now is about cl, not g"]
+    assert by_form.notices == by_text.notices == ["location l now refers to cl instead of g"]
 
 
 def test_who_joins_a_cloned_group_brings_his_constraints(cib: Path) -> None:
@@ -129,7 +129,7 @@ def test_who_joins_a_cloned_group_brings_his_constraints(cib: Path) -> None:
 
 def test_a_new_constraint_on_what_is_cloned_is_about_the_clone(cib: Path) -> None:
     ran = configure(cib, "clone cl a", "tag t a", "commit", "location l a -inf: n1", "location lt t 1: n1")
-    assert "location l now is about cl, not a" in ran.err
+    assert "location l now refers to cl instead of a" in ran.err
     assert shown(cib) == {"location l cl -inf: n1", "tag t cl", "location lt t 1: n1"}
 
 
@@ -140,7 +140,7 @@ def test_a_tag_that_no_constraint_names_keeps_its_members(cib: Path) -> None:
 
 def test_what_the_group_says_anyway_goes_when_it_is_cloned(cib: Path) -> None:
     configure(cib, "group g a b", "order o Mandatory: a b", "colocation w inf: b a", "order s Mandatory: c a b d")
-    assert "order o removed: cl says the same" in configure(cib, "clone cl g").err
+    assert "order o removed: cl already implies it" in configure(cib, "clone cl g").err
     assert shown(cib) == {"order s Mandatory: c cl d"}
 
 
@@ -149,16 +149,22 @@ def test_what_cannot_follow_is_named_and_nothing_is_committed(cib: Path, line: s
     configure(cib, "group g a b", line)
     ran = run(cib, "configure clone cl g")
     assert ran.failed
-    assert "o can't follow" in ran.err
+    assert "o cannot be updated automatically" in ran.err
     assert "<clone" not in ran.cib
 
 
 def test_a_template_and_a_pattern_cannot_follow(cib: Path) -> None:
     configure(cib, "rsc_template tp ocf:pacemaker:Dummy", "primitive e @tp", "order o Mandatory: c tp")
     configure(cib, "location p /^a/ -inf: n1")
-    assert "order o can't follow: it names the template of e" in run(cib, "configure clone cl e").err
-    assert "location p can't follow: its pattern matches a, but not x" in configure(cib, "rename a x").err
-    assert "location p holds for all too" in configure(cib, "group all x").err
+    assert (
+        "order o cannot be updated automatically: it refers to the template of e"
+        in run(cib, "configure clone cl e").err
+    )
+    assert (
+        "location p cannot be updated automatically: its pattern matches a, but not x"
+        in configure(cib, "rename a x").err
+    )
+    assert "location p now also applies to all" in configure(cib, "group all x").err
 
 
 def test_members_of_a_group_keep_their_own_constraints(cib: Path) -> None:
@@ -168,7 +174,7 @@ def test_members_of_a_group_keep_their_own_constraints(cib: Path) -> None:
 
 def test_a_constraint_between_a_group_and_who_joins_it(cib: Path) -> None:
     configure(cib, "group g a b", "order o Mandatory: c g", "colocation w inf: g c")
-    assert "order o can't follow" in run(cib, "configure", "modgroup g add c", "refresh").err
+    assert "order o cannot be updated automatically" in run(cib, "configure", "modgroup g add c", "refresh").err
     configure(cib, "modgroup g add c before a")
     assert shown(cib) == set()
 
@@ -185,7 +191,7 @@ def test_who_leaves_a_group_takes_along_what_he_depends_on(cib: Path) -> None:
         "rsc_ticket site-b T: b",
     }
     for stays in ("order later stays with g", "colocation near stays with g", "location lt stays with tag t"):
-        assert f"{stays}: it does not hold for b any more" in ran.err
+        assert f"{stays} and no longer applies to b" in ran.err
     assert not [each for each in plan_of(cib.read_bytes()) if each.startswith("will start b")]  # no ticket
     configure(cib, "modgroup g add b before a")
     assert shown(cib) == before
@@ -201,7 +207,7 @@ def test_a_text_that_takes_a_member_out_is_told_what_he_loses(cib: Path, tmp_pat
     configure(cib, "group g a b", "rsc_ticket site T: g")
     (tmp_path / "text").write_text(run(cib, "configure show").out.replace("group g a b", "group g a"))
     ran = configure(cib, f"filter 'cat {tmp_path}/text'" if way == "filter" else f"{way} {tmp_path}/text")
-    assert "rsc_ticket site stays with g: it does not hold for b any more" in ran.err
+    assert "rsc_ticket site stays with g and no longer applies to b" in ran.err
     assert shown(cib) == {"rsc_ticket site T: g"}
 
 
@@ -250,14 +256,14 @@ TAGS = '<tag id="t"><obj_ref id="p"/></tag><tag id="u"><obj_ref id="fencing"/></
 @pytest.mark.parametrize(
     ("constraint", "reason"),
     [
-        ('<rsc_location id="x" rsc="g" node="n1" score="1"/>', "'g' is inside clone 'cl'; name 'cl'"),
+        ('<rsc_location id="x" rsc="g" node="n1" score="1"/>', "'g' is inside clone 'cl'. Refer to 'cl' instead"),
         ('<rsc_order id="x" first="a" then="p"/>', "'p' is inside clone 'cl'"),
         (
             '<rsc_ticket id="x" ticket="T"><resource_set id="s"><resource_ref id="p"/></resource_set></rsc_ticket>',
             "'cl'",
         ),
-        ('<rsc_location id="x" rsc="t" node="n1" score="1"/>', "'t' stands for 'p', and 'p' is inside clone 'cl'"),
-        ('<rsc_location id="x" rsc="u" node="n1" score="1"/>', "'u' stands for 'fencing', and that is"),
+        ('<rsc_location id="x" rsc="t" node="n1" score="1"/>', "'t' expands to 'p', and 'p' is inside clone 'cl'"),
+        ('<rsc_location id="x" rsc="u" node="n1" score="1"/>', "'u' expands to 'fencing', and that is"),
         ('<rsc_colocation id="x" rsc="v" with-rsc="v" score="1"/>', "both sides are tags"),
         ('<rsc_location id="x" rsc-pattern="^p$" node="n1" score="1"/>', "its pattern matches 'p'"),
     ],
@@ -276,9 +282,7 @@ def test_no_configuration_with_a_void_constraint_is_well(
 
 def test_the_policy_engine_names_the_true_reason(cib: Path) -> None:
     with_xml(cib, CLONED, '<rsc_location id="x" rsc="g" node="n1" score="1"/>')
-    assert "note: constraint x is ignored: 'g' is inside 'cl', which is what it has to name" in plan_of(
-        cib.read_bytes()
-    )
+    assert "note: constraint x is ignored: 'g' is inside 'cl'. Refer to 'cl' instead" in plan_of(cib.read_bytes())
 
 
 @pytest.mark.parametrize("name", ["g", "p"])
@@ -299,7 +303,7 @@ def test_a_ban_of_what_is_in_a_clone_holds_and_says_so(
 def test_a_role_that_a_resource_never_has_is_void(cib: Path) -> None:
     assert crm_resource.main(["--ban", "--promoted", "-r", "a", "-N", "n1"]) == 2
     configure(cib, "ms cl a", "location l cl role=Promoted -inf: n1", "commit")
-    assert "'a' is never promoted" in configure(cib, "delete cl").err
+    assert "'a' is not part of a promotable clone" in configure(cib, "delete cl").err
     assert crm_verify.main(["-x", str(cib)]) == 78
 
 

@@ -48,9 +48,9 @@ def test_values_and_nodes_come_and_go(file):
     ("line", "told"),
     [
         ("set totme.token 1", "totem"),
-        ("set nodelist.node.name a first", "the number of a section"),
-        ("add-node 127.0.0.1 n2", "127.0.0.1 is the address of"),
-        ("add-node 127.0.0.2", "what 'uname -n' prints"),
+        ("set nodelist.node.name a first", "a section index"),
+        ("add-node 127.0.0.1 n2", "127.0.0.1 is already used by"),
+        ("add-node 127.0.0.2", "give the node's name (its 'uname -n')"),
         ("del-node 127.0.0.9", "no node has the address or name"),
         ("status qdevice", "there is no quorum device"),
         ("status all", "expected ring"),
@@ -63,7 +63,7 @@ def test_what_is_refused_changes_nothing(file, line, told):
 
 @pytest.mark.skipif(not config_files.PROGRAM.exists(), reason="needs Corosync")
 def test_a_file_that_corosync_would_not_start_with_takes_force(file):
-    assert "Corosync would not take the file" in crm("set totem.token soon")
+    assert "Corosync would reject the file" in crm("set totem.token soon")
     said = crm("edit", preferences={"editor": "sed -i s/none/rot13/"})
     assert file.read_text() == CONF
     kept = Path(said.split()[-1])
@@ -81,7 +81,7 @@ def test_a_dry_run_shows_the_change(file):
 
 def test_the_other_engine_is_told_its_own_way(file):
     file.with_name("ha.cf").write_text(f"node {os.uname().nodename}\nucast lo 127.0.0.1\n")
-    assert "links and nodes stand in ha.cf" in crm("show")
+    assert "links and nodes are configured in ha.cf" in crm("show")
 
 
 def test_a_report_has_no_key():

@@ -56,7 +56,7 @@ def test_links(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
     assert capsys.readouterr().out == (
         "Local node ID 2\n"
         "RING ID 0\n\tid \t= 10.0.0.1\n\tstatus \t= ring 0 active with no faults\n"
-        "RING ID 1\n\tid \t= 10.1.0.1\n\tstatus \t= ring 1 FAULTY: nothing is heard of n2\n"
+        "RING ID 1\n\tid \t= 10.1.0.1\n\tstatus \t= ring 1 FAULTY: no heartbeats from n2\n"
     )
 
 
@@ -79,7 +79,7 @@ def test_nodes_by_their_keys(monkeypatch: pytest.MonkeyPatch, capsys: pytest.Cap
 def test_a_node_that_does_not_run(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     told(monkeypatch, None)
     assert (corosync_quorumtool.main(["-s"]), corosync_cfgtool.main(["-s"])) == (1, 1)
-    assert "heartbeat does not run" in capsys.readouterr().err
+    assert "heartbeat is not running" in capsys.readouterr().err
 
 
 TOOLS = {"cfg": corosync_cfgtool, "cmap": corosync_cmapctl, "cpg": corosync_cpgtool, "quorum": corosync_quorumtool}
@@ -91,27 +91,27 @@ TOOLS = {"cfg": corosync_cfgtool, "cmap": corosync_cmapctl, "cpg": corosync_cpgt
         ("cfg -n", 0, "nodeid: 10 reachable LINK: 0 udp (10.0.0.11->10.0.0.2) enabled connected "
                       "LINK: 1 udp (10.1.0.1->10.1.0.2) enabled"),
         ("cfg -s -i 0", 0, "ring 0 active with no faults"),
-        ("cfg -s -i 10.1.0.1", 1, "ring 1 FAULTY: nothing is heard of n2"),
-        ("cfg -s -i 2", 1, "there is no link '2', but 0 (10.0.0.1), 1 (10.1.0.1)"),
+        ("cfg -s -i 10.1.0.1", 1, "ring 1 FAULTY: no heartbeats from n2"),
+        ("cfg -s -i 2", 1, "there is no link '2'; available links: 0 (10.0.0.1), 1 (10.1.0.1)"),
         ("cfg -a 10", 0, "10.0.0.2 10.1.0.2"),
-        ("cfg -a 3", 1, "its address is not known"),
+        ("cfg -a 3", 1, "the address of n3 is not known: no heartbeat was received from it since this node started"),
         ("cfg -L", 0, ""),
         ("cfg -k 10", 3, "use 'stonith_admin --reboot NODE'"),
         ("quorum -l -i", 0, "2 1 10.0.0.11 (local) 10 1 10.0.0.2"),
         ("quorum -l -i -a -o a", 0, "10 1 10.0.0.2,10.1.0.2 2 1 10.0.0.11,10.1.0.1 (local)"),
         ("quorum -e 3", 0, ""),
-        ("quorum -e 1", 3, "takes one out for good"),
-        ("quorum -e many", 1, "'many' is no number of votes"),
+        ("quorum -e 1", 3, "run 'crm cluster remove NODE'"),
+        ("quorum -e many", 1, "'many' is not a valid number of votes"),
         ("quorum -v 1 -n 10", 0, ""),
         ("quorum -v 2", 3, "each node has one vote"),
-        ("quorum -v 1 -n 4", 1, "no node has the id '4'; there are 10, 2, 3"),
+        ("quorum -v 1 -n 4", 1, "no node has the id '4'; known ids: 10, 2, 3"),
         ("cpg", 0, "pacekeeper 1 2 (10.0.0.11 10.1.0.1) 0 10 (10.0.0.2 10.1.0.2)"),
         ("cpg -d ,", 0, "GRP_NAME,PID,NODEID pacekeeper,1,2 pacekeeper,0,10"),
         ("cmap -q -g runtime.config.totem.token runtime.votequorum.this_node_id", 0, "3000 2"),
         ("cmap totem.cluster_name", 0, "totem.cluster_name (str) = shop"),
         ("cmap nodelist.local", 0, "nodelist.local_node_pos (u32) = 1"),
         ("cmap stats.", 1, ""),
-        ("cmap -s totem.token u32 5", 3, "configured by 'crm'"),
+        ("cmap -s totem.token u32 5", 3, "use 'crm' to configure this cluster"),
     ],
 )  # fmt: skip
 def test_what_is_asked_is_answered_or_refused(line, code, said, monkeypatch, capsys) -> None:

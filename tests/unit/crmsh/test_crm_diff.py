@@ -48,7 +48,7 @@ def test_a_difference_of_the_older_format_is_applied_only_to_the_version_that_it
         assert crm_diff.main(["-O", document(epoch, '<node id="1" uname="a"/>'), "-p", "-", "--cib"]) == status
     told = capsys.readouterr()
     assert '<node id="1" uname="b"/>' in told.out
-    assert "the patch starts from version 0.1.0, this document is at 0.0.0" in told.err
+    assert "the patch requires version 0.1.0, but the document is at 0.0.0" in told.err
 
 
 def test_what_cannot_be_read_or_compared_is_named(capsys: Captured) -> None:

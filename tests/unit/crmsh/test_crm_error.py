@@ -28,4 +28,4 @@ def test_crm_error_explains_exit_codes_return_codes_and_older_ones(
 
 def test_crm_error_wants_a_number(capsys: Captured) -> None:
     assert crm_error.main(["-X", "failed"]) == 64
-    assert "'failed' is no code" in capsys.readouterr().err
+    assert "invalid code 'failed'" in capsys.readouterr().err

@@ -147,4 +147,4 @@ def test_a_place_that_may_not_be_looked_into_is_told_without_a_traceback(
     (tmp_path / "file").write_text("no directory")
     monkeypatch.setenv("CIB_shadow_dir", str(tmp_path / "file" / "copies"))
     assert crm_shadow.main(["--create-empty", "m", "--batch"]) == 73
-    assert "CIB_shadow_dir can name another directory" in capsys.readouterr().err
+    assert "set CIB_shadow_dir to use another directory" in capsys.readouterr().err

@@ -73,16 +73,16 @@ def cib(tmp_path: Path) -> Path:
 
 def test_the_status_says_what_is_under_way_and_what_is_waited_for(cib: Path) -> None:
     text = shown(cib)
-    assert "Under Way:\n  * alpha: starting web (12 s, at most 1 min)\n" in text.replace("(13 s", "(12 s")
+    assert "In Progress:\n  * alpha: starting web (12 s, timeout 1 min)\n" in text.replace("(13 s", "(12 s")
     assert "  * waiting for beta to be fenced by ipmi on alpha (8 s)\n" in text.replace("(9 s", "(8 s")
     assert "Starting alpha" in text
-    assert "Under Way" not in shown(cib, "--exclude=activity")
+    assert "In Progress" not in shown(cib, "--exclude=activity")
 
 
 def test_of_a_file_no_more_is_told_than_pacemaker_tells(cib: Path) -> None:
     text = shown(cib, live=False)
     assert "Starting alpha" in text
-    assert "Under Way" not in text
+    assert "In Progress" not in text
 
 
 def test_every_form_has_it(cib: Path) -> None:
@@ -101,12 +101,17 @@ def test_every_form_has_it(cib: Path) -> None:
     ("task", "interval", "more", "said"),
     [
         ("stop", 0, "", "stopping web"),
-        ("monitor", 0, "", "looking whether web runs"),
+        ("monitor", 0, "", "probing web"),
         ("monitor", 10_000, "", "monitoring web"),
         ("migrate_to", 0, 'migrate_source="alpha" migrate_target="beta"', "migrating web to beta"),
-        ("migrate_from", 0, 'migrate_source="beta" migrate_target="alpha"', "taking web over from beta"),
+        (
+            "migrate_from",
+            0,
+            'migrate_source="beta" migrate_target="alpha"',
+            "completing the migration of web from beta",
+        ),
     ],
 )
 def test_each_operation_has_its_words(task: str, interval: int, more: str, said: str) -> None:
     status = read_status(under_way(task, 1767600000, interval, more).encode(), 1767600005)
-    assert describe_pending(status, 1767600005) == [f"alpha: {said} (5 s, at most 20 s)"]
+    assert describe_pending(status, 1767600005) == [f"alpha: {said} (5 s, timeout 20 s)"]

@@ -50,7 +50,7 @@ def test_a_drill_without_evidence_needs_the_printed_force_option(cib, monkeypatc
     doubtful, begun = replace(plan(), readiness=replace(plan().readiness, unverified=("no evidence",))), []
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(cib.parent))
     monkeypatch.setattr(cluster_drill_live, "require_live_cib", lambda _: None)
-    monkeypatch.setattr(cluster_drill_live.conduct, "prepare", lambda *_: doubtful)
+    monkeypatch.setattr(cluster_drill_live.runner, "prepare", lambda *_: doubtful)
     monkeypatch.setattr(cluster_drill_live, "_run_drill", lambda _, agreed, **__: begun.append(agreed))
     refusal = run(cib, "cluster drill --move n1 -y").err
     assert ("loses data" in refusal, begun) == (True, [])

@@ -101,7 +101,7 @@ def test_the_next_start_clears_up_after_a_shell_that_was_killed(
     capsys.readouterr()
     assert crm.main(["configure", "show", "p"]) == 0
     assert with_the_password(home) == ["cib.xml"]
-    assert ("an edit was interrupted; it is in" in capsys.readouterr().err) == changed
+    assert ("an edit was interrupted; the text is saved in" in capsys.readouterr().err) == changed
     if changed:
         assert crm.main(["configure", "load", "update", str(home / ".cache/crm/edited.crm")]) == 0
         assert 'name="passwd" value="geheim"' in (home / "cib.xml").read_text()

@@ -39,19 +39,25 @@ def with_meta(**values: str) -> bytes:
 @pytest.mark.parametrize(
     ("meta", "after_s", "sentence"),
     [
-        ({}, 250, "vip on alpha: failed once, last 4 min 10 s ago. " + CLEANUP),
+        ({}, 250, "vip on alpha: failed once, most recently 4 min 10 s ago. " + CLEANUP),
         (
             {"migration_threshold": "3", "failure_timeout": "10min"},
             250,
-            "vip on alpha: failed once, last 4 min 10 s ago; it is kept away from there after 3 times; "
-            "forgotten in 5 min 50 s",
+            "vip on alpha: failed once, most recently 4 min 10 s ago; "
+            "it will be banned from this node after failing 3 times; "
+            "the fail count expires in 5 min 50 s",
         ),
         (
             {"migration_threshold": "1"},
             0,
-            "vip on alpha: failed once, last 0 s ago; it is kept away from there (migration-threshold 1). " + CLEANUP,
+            "vip on alpha: failed once, most recently 0 s ago; "
+            "it is banned from this node (migration-threshold 1). " + CLEANUP,
         ),
-        ({"failure_timeout": "60"}, 100, "vip on alpha: failed once, last 1 min 40 s ago; counts no more"),
+        (
+            {"failure_timeout": "60"},
+            100,
+            "vip on alpha: failed once, most recently 1 min 40 s ago; the fail count has expired",
+        ),
     ],
 )
 def test_failures_are_told_with_what_they_lead_to(meta: dict[str, str], after_s: int, sentence: str) -> None:
@@ -79,7 +85,7 @@ def test_failures_of_one_resource_only(cib: Path) -> None:
 def test_tracing_adds_a_parameter_to_operations_and_takes_it_away_again(cib: Path) -> None:
     ran = run(cib, "resource trace vip monitor 10s /var/trace", "configure show vip", "resource untrace vip")
     assert 'op_params trace_ra=1 trace_dir="/var/trace"' in ran.out
-    assert "traced from their next run on: vip:monitor; written on the node that runs them, to /var/trace" in ran.err
+    assert "tracing starts with the next run of vip:monitor; the traces are written to /var/trace" in ran.err
     assert "trace_ra" not in ran.cib
     ran = run(cib, "resource trace db", "configure show db", "resource untrace db", "configure show db")
     assert "op start" in ran.out
@@ -92,17 +98,17 @@ def test_health_names_what_is_wrong_and_what_to_do_the_worst_first(cib: Path) ->
     ran = run(cib, "cluster health")
     assert re.sub(", for .* now", "", ran.out).splitlines() == [
         "wrong  node beta is offline. Start the cluster software: run 'crm cluster start beta' on beta",
-        "wrong  site is down, and is being restarted on alpha: monitor of vip failed on alpha: the address is gone",
-        "wrong  db is being looked for on alpha, and then started on alpha",
+        "wrong  site is down and is being restarted on alpha: monitor of vip failed on alpha: the address is gone",
+        "wrong  db is being probed on alpha and will then be started on alpha",
         "risk   vip has failed on alpha (monitor: the address is gone). "
         "Show the error output: run 'crm resource failures vip'",
-        "risk   fencing is off: shared data may be damaged when a node is lost. "
+        "risk   fencing is disabled: a node or network failure can cause split brain and corrupt shared data. "
         "Configure a fencing device: run 'crm cluster fence-setup'",
         "risk   web is not monitored: the cluster will not notice if it fails. "
         "Add a monitor: run 'crm configure monitor web 30s'",
         "?      the checks on the nodes were not run: this is a file, not a running cluster",
         "well   the partition has quorum",
         "well   the configuration is valid",
-        "well   no constraint is left of a move",
+        "well   no constraints are left over from a move or ban",
     ]
-    assert "1 thing needs somebody now" in ran.err
+    assert "1 problem needs attention" in ran.err

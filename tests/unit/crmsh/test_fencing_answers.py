@@ -112,7 +112,7 @@ def test_fence_test_checks_watchdogs(state, failed, message):
 )
 def test_an_old_test_does_not_condemn_a_node_that_has_a_device_now(change):
     cluster = cluster_with(ENABLED, f"{DEVICE} pcmk_host_list=n1,n2")
-    assert "nothing can fence n3" in crm(cluster, "cluster fence-test").err
+    assert "no fence device can fence n3" in crm(cluster, "cluster fence-test").err
     assert last_test(backend_of(cluster)).out_of_reach == ["n3"]
     assert not crm(cluster, f"configure {change}", force=True).failed
     assert last_test(backend_of(cluster)).out_of_reach == []

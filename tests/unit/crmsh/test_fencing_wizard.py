@@ -108,7 +108,7 @@ def test_each_node_gets_its_board_and_fencing_is_on(cib: Path) -> None:
     assert "stonith-enabled=true" in shown
     assert not [each for each in verify_cib(cib.read_bytes()) if each.code.startswith("fencing.")]
     again = run(cib, f"cluster fence-setup fence_board {one}:ip=10.0.0.1 {two}:ip=10.0.0.2")
-    assert f"fence-{one}, fence-{two} is configured already" in again.err
+    assert f"fence-{one}, fence-{two} is already configured" in again.err
 
 
 @pytest.mark.parametrize("added", ["node new", "primitive new ocf:pacemaker:remote"])
@@ -154,12 +154,12 @@ def test_one_device_for_all_learns_its_names_for_them(cib: Path) -> None:
 @pytest.mark.parametrize(
     ("words", "told"),
     [
-        ("fence_board", ":ip=…  Address, of the board of"),
+        ("fence_board", ":ip=…  Address (BMC of"),
         ("fence_bord ip=1", "there is no agent 'stonith:fence_bord' on this node; did you mean 'fence_board'"),
         ("fence_board adress=1", "'adress': fence_board has no such parameter"),
         ("fence_board n9:ip=1", "there is no node 'n9'"),
         ("fence_board ip", "expected NAME=VALUE"),
-        ("fence_board ip=192.0.2.1", "could not be fenced with this"),
+        ("fence_board ip=192.0.2.1", "these settings cannot fence"),
     ],
 )
 def test_what_is_wrong_is_told_and_nothing_is_configured(cib: Path, words: str, told: str) -> None:
@@ -185,8 +185,8 @@ def test_a_person_is_asked_for_what_is_missing(cib: Path) -> None:
     session.path = [LEVEL]
     run_line(session, "cluster fence-setup")
     assert not session.failed, err.getvalue()
-    assert "Address, of the board of" in questions[1]
-    assert questions[-1].startswith("Configure this, and switch fencing on?")
+    assert "Address (BMC of" in questions[1]
+    assert questions[-1].startswith("Commit this configuration and enable fencing?")
     assert "stonith:fence_board" in run(cib, "configure show").out
 
 

@@ -158,7 +158,7 @@ def test_an_answer_that_does_not_fit_on_the_disk_is_told_in_a_sentence(lines: in
         ended = subprocess.run(
             [sys.executable, "-c", program], stdout=full, stderr=subprocess.PIPE, text=True, check=False
         )
-    assert ended.stderr == f"{TOOL.name}: cannot write the answer: No space left on device\n"
+    assert ended.stderr == f"{TOOL.name}: cannot write the output: No space left on device\n"
     assert ended.returncode == 73
 
 
@@ -299,4 +299,4 @@ def test_a_value_that_no_document_can_hold_is_refused(
     (tmp_path / "cib.xml").write_text(TWO_NODES)
     monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
     assert crm_resource.main(["-r", "db", "-p", "x", "-v", "a\x01"]) == 65
-    assert "a character in it can't stand in a document" in capsys.readouterr().err
+    assert "contains a control character or invalid UTF-8" in capsys.readouterr().err

@@ -68,7 +68,7 @@ def test_transitions_are_told_in_a_line_each_with_what_was_to_be_done(cib: Path,
 
 def test_a_transition_is_explained_from_the_ledger_of_the_policy_engine(cib: Path, report: Path) -> None:
     ran = run(cib, f"history source {report}", "history explain 1 db", "history explain 0 db beta")
-    assert ran.out.startswith("db is started on beta because it has its highest score there (100, alpha: 0)")
+    assert ran.out.startswith("db will start on beta because it has its highest score there (100, alpha: 0)")
     assert "db is not on beta because beta is offline." in ran.out
 
 
@@ -117,7 +117,7 @@ def test_a_transition_has_a_log_and_tags(cib: Path, report: Path) -> None:
 def test_a_number_that_two_nodes_have_must_be_told_apart(cib: Path, report: Path) -> None:
     part(report, "beta").decided(300, BETA_IS_BACK)
     ran = run(cib, f"history source {report}", "history transition 0", "history transition beta:0")
-    assert "'0' can be alpha:pe-input-0, beta:pe-input-0: say which" in ran.err
+    assert "'0' is ambiguous. Specify one of: alpha:pe-input-0, beta:pe-input-0" in ran.err
     assert ran.out.startswith("Transition 0 of beta, 2026-03-01 10:05:00: 2 s, complete\n")
 
 
@@ -125,12 +125,12 @@ def test_what_does_not_exist_is_told_with_what_to_do(cib: Path, report: Path) ->
     lines = ("history source /nowhere", f"history source {report}", "history setnodes alpah", "history transition 9",
              "history limit foo", "history exclude (", "history session load x")  # fmt: skip
     err = run(cib, *lines).err
-    assert "there is no report /nowhere" in err
-    assert "nothing of node 'alpah'" in err
+    assert "report /nowhere does not exist" in err
+    assert "has no data for node 'alpah'" in err
     assert "did you mean 'alpha'?" in err
-    assert "there is no transition '9': 'transitions' lists them" in err
+    assert "there is no transition '9'. Use 'transitions' to list" in err
     assert "'foo' is not a time such as 10:15" in err
-    assert "'(' is no regular expression" in err
+    assert "invalid regular expression '('" in err
     assert "there is no saved session 'x'" in err
 
 
@@ -162,7 +162,7 @@ def test_what_report_has_made_is_a_source(cib: Path, tmp_path: Path, node: PastN
 def test_a_node_that_was_no_dc_says_where_the_transitions_are(cib: Path, node: PastNode) -> None:
     (node.inputs / "pe-input-0.bz2").unlink()
     for line in ("history transitions", "history transition"):
-        assert "what other nodes decided as DC is on them, and 'crm report' collects it" in run(cib, line).err
+        assert "stored on the node that was DC; run 'crm report' to collect them" in run(cib, line).err
 
 
 def test_a_saved_session_outlives_the_files_of_the_node(cib: Path, node: PastNode) -> None:
@@ -248,4 +248,4 @@ def test_every_command_has_an_example_that_names_it() -> None:
 def test_a_transition_that_left_something_undone_is_not_called_complete(cib: Path, report: Path) -> None:
     part(report, "gamma").decided(200, BETA_IS_BACK, undone=3)
     out = run(cib, f"history source {report}", "history setnodes gamma", "history transitions").out
-    assert "2 s, incomplete, 3 actions were not done: " in out
+    assert "2 s, incomplete, 3 actions were not run: " in out

@@ -86,7 +86,7 @@ def test_what_status_shows_of_a_deleted_resource_can_be_asked_for_by_name(
 
 
 def test_a_cleanup_by_name_reaches_the_cluster_where_a_file_has_the_leftover(cib: Path) -> None:
-    assert "this needs the running cluster" in run(cib, "resource cleanup ran").err
+    assert "this command needs the running cluster" in run(cib, "resource cleanup ran").err
 
 
 def test_a_node_that_only_the_status_knows_is_removed(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -104,7 +104,7 @@ def test_health_says_nothing_of_the_fencing_of_a_node_that_was_removed() -> None
         FencingView(name, "off", FencingState.FAILED, "alpha", "", "crmd", "", "", 5) for name in ("Beta", "gone")
     ]
     told = [each.text for each in findings(status, [], []) if each.text.startswith("fencing of")]
-    assert told == ["fencing of Beta has failed (no reason was told)"]
+    assert told == ["fencing of Beta has failed (no reason was reported)"]
 
 
 def test_a_node_that_nothing_knows_is_refused(cib: Path) -> None:

@@ -59,7 +59,7 @@ def test_a_load_that_leaves_out_what_runs_needs_force(cib: Path, method: str) ->
     refused = on_cluster(cib, f"configure load {method} {file}")
     assert refused.failed
     assert refused.cib == TWO_NODES
-    assert "not committed: vip runs and is not in the new configuration: the cluster will stop it" in refused.err
+    assert "not committed: vip is running but not in the new configuration: the cluster will stop it" in refused.err
     assert "'crm -F'" in refused.err
     forced = on_cluster(cib, f"configure load {method} {file}", force=True)
     assert not forced.failed
@@ -68,7 +68,7 @@ def test_a_load_that_leaves_out_what_runs_needs_force(cib: Path, method: str) ->
 
 def test_so_do_erase_and_an_xml_document(cib: Path) -> None:
     erased = on_cluster(cib, "configure", "erase", NO_FENCING, "commit")
-    assert "vip, web run and are not in the new configuration" in erased.err
+    assert "vip, web are running but not in the new configuration" in erased.err
     assert cib.read_text() == TWO_NODES
     document = cib.with_name("empty.xml")
     document.write_text(TWO_NODES.replace("primitive", "template"))
@@ -120,13 +120,13 @@ def test_stopped_resources_and_those_that_stay_are_not_named(cib: Path) -> None:
 @pytest.mark.parametrize(
     ("lines", "cause"),
     [
-        ((), "since nothing is stopped while fencing is enabled without a device"),
+        ((), "because the cluster stops nothing while stonith-enabled is true and no fence device is configured"),
         ((NO_FENCING, "property maintenance-mode=true"), "until maintenance-mode ends"),
         ((NO_FENCING, "property stop-orphan-resources=false"), "because of stop-removed-resources=false"),
     ],
 )
 def test_what_the_new_configuration_would_not_stop_is_told_also_to_who_forces(cib: Path, lines, cause: str) -> None:
-    told = f"vip, web are not in the new configuration, and go on running, {cause}"
+    told = f"vip, web are not in the new configuration but will keep running {cause}"
     refused = on_cluster(cib, "configure", "erase", *lines, "commit")
     assert (refused.cib, told in refused.err, "will stop" in refused.err) == (TWO_NODES, bool(lines), False)
     assert told in on_cluster(cib, "configure", "erase", *lines, "commit", force=True).err
@@ -140,21 +140,21 @@ DB_ON_BETA = """\
 </lrm_resource></lrm_resources></lrm></node_state>
 """
 ALL = "vip, web, db"
-LEFT = f"{ALL} are not in the new configuration, and go on running"
+LEFT = f"{ALL} are not in the new configuration but will keep running"
 
 
 @pytest.mark.parametrize(
     ("line", "told"),
     [
-        (NO_FENCING, f"{ALL} run and are not in the new configuration: the cluster will stop them"),
-        ("property stop-orphan-resources=false", f"{LEFT}, because of stop-removed-resources=false"),
-        ("property maintenance-mode=true", f"{LEFT}, until maintenance-mode ends"),
-        ("rsc_defaults is-managed=false", f"{LEFT}, because rsc_defaults leave them unmanaged"),
-        ("rsc_defaults maintenance=true", f"{LEFT}, because rsc_defaults leave them unmanaged"),
+        (NO_FENCING, f"{ALL} are running but not in the new configuration: the cluster will stop them"),
+        ("property stop-orphan-resources=false", f"{LEFT} because of stop-removed-resources=false"),
+        ("property maintenance-mode=true", f"{LEFT} until maintenance-mode ends"),
+        ("rsc_defaults is-managed=false", f"{LEFT} because rsc_defaults leave them unmanaged"),
+        ("rsc_defaults maintenance=true", f"{LEFT} because rsc_defaults leave them unmanaged"),
         (
             "node beta: beta attributes maintenance=on",
-            "vip, web run and are not in the new configuration: the cluster will stop them; "
-            "db is not in the new configuration, and goes on running, until the maintenance of beta ends",
+            "vip, web are running but not in the new configuration: the cluster will stop them; "
+            "db is not in the new configuration but will keep running until the maintenance of beta ends",
         ),
     ],
 )

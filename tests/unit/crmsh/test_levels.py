@@ -31,7 +31,7 @@ def cib(tmp_path: Path) -> Path:
 def test_stopping_a_group_clears_what_contradicts_it_in_its_members(cib: Path) -> None:
     run(cib, "resource meta vip set target-role Started")
     ran = run(cib, "resource stop site", "configure show site vip")
-    assert "target-role=Started of 'vip' was removed: it contradicts 'site'" in ran.err
+    assert "target-role=Started of 'vip' was removed because it conflicts with the value for 'site'" in ran.err
     assert "group site vip web \\\n\tmeta target-role=Stopped" in ran.out
     assert "Started" not in ran.out
 
@@ -39,7 +39,7 @@ def test_stopping_a_group_clears_what_contradicts_it_in_its_members(cib: Path) -
 def test_moving_makes_a_preference_and_says_how_to_remove_it(cib: Path) -> None:
     ran = run(cib, "resource move db beta", "configure show cli-prefer-db")
     assert ran.out == "location cli-prefer-db db role=Started inf: beta\n"
-    assert "'crm resource clear db' removes it" in ran.err
+    assert "To remove the constraint, run 'crm resource clear db'" in ran.err
     assert "cli-prefer-db was removed" in run(cib, "resource clear db").err
 
 
@@ -54,7 +54,7 @@ def test_what_is_left_of_a_move_is_told_with_the_status(cib: Path) -> None:
 
 def test_moving_without_a_node_bans_the_one_where_it_runs(cib: Path) -> None:
     assert "cli-ban-site-on-alpha" in run(cib, "resource move site").cib
-    assert "runs nowhere: name the node" in run(cib, "resource move db").err
+    assert "is running on no node: specify the node" in run(cib, "resource move db").err
 
 
 def test_a_ban_can_have_a_lifetime(cib: Path) -> None:
@@ -63,7 +63,7 @@ def test_a_ban_can_have_a_lifetime(cib: Path) -> None:
 
 
 def test_moving_to_where_it_runs_already_is_refused(cib: Path) -> None:
-    assert "'site' runs on alpha already" in run(cib, "resource move site alpha").err
+    assert "'site' is already running on alpha" in run(cib, "resource move site alpha").err
 
 
 @pytest.mark.parametrize("line", ["resource meta dbb show x", "resource param dbb set a b", "resource promote dbb"])
@@ -127,7 +127,10 @@ def test_fail_counts_of_a_cloned_group_are_those_of_its_members(cib: Path, forge
     for line in (*made, "resource failcount m set alpha 3"):
         run(cib, line)
     assert run(cib, "resource failcount outer show alpha").out == "scope=status name=fail-count-m#start_0 value=3\n"
-    assert "is in 'outer': name one of m" in run(cib, "resource failcount outer set alpha 1").err
+    assert (
+        "'outer' has no fail count of its own: specify one of its primitives (m"
+        in run(cib, "resource failcount outer set alpha 1").err
+    )
     assert "fail-count-m" not in run(cib, f"resource failcount outer {forgetting}").cib
 
 
@@ -146,12 +149,12 @@ def test_a_fail_count_that_is_set_is_the_one_that_counts(cib: Path) -> None:
 
 
 def test_what_needs_the_running_cluster_says_so_for_a_file(cib: Path) -> None:
-    assert "this needs the running cluster" in run(cib, "resource cleanup vip").err
-    assert "this needs the running cluster" in run(cib, "node fence beta", force=True).err
+    assert "this command needs the running cluster" in run(cib, "resource cleanup vip").err
+    assert "this command needs the running cluster" in run(cib, "node fence beta", force=True).err
 
 
 def test_dangerous_commands_do_nothing_where_nobody_can_be_asked(cib: Path) -> None:
-    assert "was not fenced: say yes, or use -F" in run(cib, "node fence beta").err
+    assert "was not fenced: confirm at the prompt, or use -F" in run(cib, "node fence beta").err
 
 
 def test_help_is_there_for_every_level_command_and_kind_of_object(cib: Path) -> None:
@@ -186,24 +189,24 @@ def test_a_vote_for_a_node_that_is_not_there_yet_is_refused_with_what_to_do_firs
     assert "gamma is not in the cluster yet: start heartbeat there first" in ran.err
     assert "gamma" not in ran.cib
     forced = run(cib, "node add gamma", backend=away, force=True)
-    assert "with fencing on it is fenced at once" in forced.err
+    assert "it is fenced if fencing is enabled" in forced.err
     assert 'uname="gamma"' in forced.cib
     run(cib, "node delete gamma")
     ran = run(cib, "node add gamma", backend=here)
-    assert ran.err.strip() == "INFO: gamma: in the list of nodes, with a vote"
+    assert ran.err.strip() == "INFO: gamma: added to the node list, with a vote"
 
 
 def test_what_lost_is_listed_with_its_file_and_how_to_restore_it(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lost = Divergence("/cib/kept-1.xml", (0, 4, 0), "d", "the cluster goes on from version 0.5.0", 0)
+    lost = Divergence("/cib/kept-1.xml", (0, 4, 0), "d", "the cluster continues from version 0.5.0", 0)
     kept = [lost]
     client = cast(Client, SimpleNamespace(divergences=lambda: tuple(kept)))
     monkeypatch.setattr(LiveBackend, "client", lambda _self: client)
     ran = run(cib, "cib divergences")
-    assert ran.out.startswith("/cib/kept-1.xml: version 0.4.0, kept 19")
-    assert "the cluster goes on from version 0.5.0" in ran.out
-    assert "restore it: 'cib commit NAME'" in ran.err
+    assert ran.out.startswith("/cib/kept-1.xml: version 0.4.0, saved 19")
+    assert "the cluster continues from version 0.5.0" in ran.out
+    assert "restore it, run 'cib commit NAME'" in ran.err
     kept.clear()
-    assert "nothing was kept aside on this node" in run(cib, "cib divergences").err
+    assert "this node has no conflicting copies" in run(cib, "cib divergences").err
 
 
 def test_earlier_versions_are_listed_newest_first_and_can_be_compared_and_restored(
@@ -224,7 +227,7 @@ def test_earlier_versions_are_listed_newest_first_and_can_be_compared_and_restor
     assert len(lines) == 10
     assert lines[0] == f"{tmp_path}/cib/cib-11.raw: version 0.12, written by cibadmin"
     assert len(run(cib, "cib archives 12").out.splitlines()) == 12
-    assert "'no' is no number of versions" in run(cib, "cib archives no").err
+    assert "invalid number of versions 'no'" in run(cib, "cib archives no").err
     file = lines[3].partition(":")[0]
     ran = run(cib, f"cib import {file} earlier", "cib list")
     assert ran.out.strip() == "earlier"
@@ -260,7 +263,7 @@ def test_a_changed_status_is_saved_beside_a_configuration_and_loaded_again(cib: 
     assert "OFFLINE: [ alpha beta ]" in ran.out
     assert ran.cib == TWO_NODES
     file.write_text("no CIB")
-    assert "is no CIB, so that it is not written over" in run(cib, f"cibstatus save {file}").err
+    assert "is not a CIB, so it was not overwritten" in run(cib, f"cibstatus save {file}").err
     assert file.read_text() == "no CIB"
     assert f"cannot read {tmp_path}/none" in run(cib, f"cibstatus load {tmp_path}/none").err
 
@@ -268,7 +271,7 @@ def test_a_changed_status_is_saved_beside_a_configuration_and_loaded_again(cib: 
 @pytest.mark.parametrize("line", ["node attribute alpha set x a\x00b", "configure primitive x Dummy fake=\x01\ud800"])
 def test_what_no_document_can_hold_is_refused(cib: Path, line: str) -> None:
     ran = run(cib, line)
-    assert "the line can't be used: a character in it can't stand in a document" in ran.err
+    assert "invalid input: the input contains a control character or invalid UTF-8" in ran.err
     assert ran.cib == TWO_NODES
 
 
@@ -292,11 +295,12 @@ class WithCluster(FileBackend):
 def test_what_the_cluster_leaves_alone_is_said_and_not_restarted(cib: Path) -> None:
     run(cib, "resource unmanage web")
     assert (
-        "'web' will not stop now: it is unmanaged until 'crm resource manage web'" in run(cib, "resource stop web").err
+        "'web' will not stop now: it is unmanaged until you run 'crm resource manage web'"
+        in run(cib, "resource stop web").err
     )
     run(cib, "resource manage web")
     assert "will not" not in run(cib, "resource start web").err
     run(cib, "maintenance on")
     ran = run(cib, "resource restart site", backend=WithCluster(str(cib)))
-    assert "'site' was not restarted: the cluster is in maintenance until 'crm maintenance off'" in ran.err
+    assert "'site' was not restarted: the cluster is in maintenance until you run 'crm maintenance off'" in ran.err
     assert "Stopped" not in ran.cib

@@ -116,6 +116,7 @@ def test_a_call_does_the_same_on_a_cluster_as_on_a_file(
     code = {"cibadmin": cibadmin.main, "crm_attribute": crm_attribute.main}[tool](arguments)
     on_file = capsys.readouterr()
     assert (live_code, live.out) == (code, on_file.out)
-    assert live.err.replace("INFO: forced; on the disks of 1 node(s) now\n", "") == on_file.err
+    forced = "INFO: the forced change is stored on only 1 node(s), which is not a majority, so it may be lost\n"
+    assert live.err.replace(forced, "") == on_file.err
     changed = Document.from_bytes(file.read_bytes())
     assert cluster.document.configuration_digest() == changed.configuration_digest()

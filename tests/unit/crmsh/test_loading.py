@@ -26,10 +26,10 @@ def load(folder: Path, text: str) -> Ran:
     ("text", "said"),
     [
         ("primitive d Dummy \\\n op monitor \\\n parms a=1\n", "text:3: syntax in primitive: 'parms'"),
-        ("property a=1 \\\nrsc_defaults b=1\n", "text:2: syntax in property: 'rsc_defaults' cannot stand here"),
-        ("property a=1 \\\nrsc_defaults b=1\n", "(the line above ends in a backslash"),
-        ("primitive d Dummy\n  params fake=1\n", "Then the line before this one must end in a backslash"),
-        ("primitive d Dummy \\ # one\n", "(a backslash continues a line only where nothing follows it)"),
+        ("property a=1 \\\nrsc_defaults b=1\n", "text:2: syntax in property: 'rsc_defaults' is not allowed here"),
+        ("property a=1 \\\nrsc_defaults b=1\n", "(the previous line ends in a backslash"),
+        ("primitive d Dummy\n  params fake=1\n", "end the previous line with a backslash"),
+        ("primitive d Dummy \\ # one\n", "(a backslash continues a line only if it is the last character)"),
     ],
 )
 def test_a_text_is_refused_at_the_line_that_is_wrong(tmp_path: Path, text: str, said: str) -> None:
@@ -53,7 +53,7 @@ def test_a_type_that_lines_leave_out_stays_where_it_was_written(tmp_path: Path) 
 
 def test_a_value_that_was_to_be_filled_in_is_told(tmp_path: Path) -> None:
     ran = load(tmp_path, "primitive d Dummy params state=<your_file>\n")
-    assert "state of 'd' is <your_file>: put the real value in its place" in ran.err
+    assert "state of 'd' is the placeholder <your_file>: replace it with the real value" in ran.err
 
 
 def test_an_option_is_known_by_its_former_name(tmp_path: Path) -> None:

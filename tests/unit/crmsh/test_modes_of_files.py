@@ -85,9 +85,10 @@ def test_files_that_name_programs_are_not_used_where_others_can_write_them(
     (place / "crm.conf").chmod(0o644)
     assert crm.main(["options", "show", "editor"]) == 0
     said = capsys.readouterr()
-    assert f"{place}/rc is not used: everybody can write {place}/rc; look through it, then: chmod go-w" in said.err
+    assert f"{place}/rc is ignored because {place}/rc is world-writable" in said.err
+    assert "check its contents, then run: chmod go-w" in said.err
     assert "core.editor = touch" in said.out
     assert "target-role" not in (home / "cib.xml").read_text()
     (place / "crm.conf").chmod(0o666)
     assert crm.main(["options", "pager", "more"]) == 1
-    assert f"{place}/crm.conf is not used" in capsys.readouterr().err
+    assert f"{place}/crm.conf is ignored" in capsys.readouterr().err

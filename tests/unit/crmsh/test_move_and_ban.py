@@ -53,7 +53,7 @@ def test_a_lifetime_is_a_duration_or_a_date(lifetime: str, end: str) -> None:
 
 
 def test_what_runs_nowhere_can_not_be_moved_away(cluster: Cluster) -> None:
-    with pytest.raises(ActionError, match="'db' runs nowhere: name the node to ban it from"):
+    with pytest.raises(ActionError, match="'db' is running on no node: specify the node to ban it from"):
         edit(cluster, lambda copy: ban_from_node(copy, "db"))
 
 
@@ -71,7 +71,7 @@ def test_a_move_that_would_not_get_there_is_refused_with_the_reason(cluster: Clu
     before = cluster.read()
     with pytest.raises(ActionError, match="'vip' was not moved: it would not run on beta: vip is not on beta because"):
         edit(cluster, lambda copy: change(copy, "beta"))
-    with pytest.raises(ActionError, match="'vip' was not moved: it would not run anywhere else: vip is stopped on"):
+    with pytest.raises(ActionError, match="'vip' was not moved: it would not run anywhere else: vip will stop on"):
         edit(cluster, lambda copy: change(copy, ""))
     assert cluster.read() == before
 
@@ -88,7 +88,7 @@ def test_commands_whose_effect_did_not_come_end_with_an_error(tmp_path: Path) ->
     assert "ERROR: 'site' was not moved to beta: 'site' runs on alpha; the constraint was removed" in told.getvalue()
     assert b"cli-prefer" not in path.read_bytes()
     assert not run_line(session, "resource restart db")
-    assert "ERROR: 'db' does not run after its restart: db is started on beta because" in told.getvalue()
+    assert "ERROR: 'db' does not run after its restart: db will start on beta because" in told.getvalue()
 
 
 def test_a_ban_that_has_to_stay_becomes_a_preference_which_lets_it_run_elsewhere_when_its_node_fails(
@@ -150,4 +150,4 @@ def test_a_cleanup_waits_for_what_is_under_way_as_long_as_that_may_take(tmp_path
     for name in ("site", "db"):
         assert run_line(session, f"resource cleanup {name}")
     assert Cleaning.limits == [60_000, 0]
-    assert told.getvalue().count("waiting for the end of what is under way: alpha: starting web (20 s") == 1
+    assert told.getvalue().count("waiting for a pending operation: alpha: starting web (20 s") == 1

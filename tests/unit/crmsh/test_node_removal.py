@@ -32,7 +32,7 @@ def test_a_removed_node_is_stopped_and_known_to_nobody_any_more(cib: Path, monke
     root = cib.parent
     other_machines(root, root / "ha.d", monkeypatch, programs={"heartbeat": HEARTBEAT})
     ran = run(cib, "cluster remove beta -y")
-    assert ran.err == "INFO: beta is stopped and has no vote any more\n"
+    assert ran.err == "INFO: beta is stopped and no longer has a vote\n"
     assert (root / "log").read_text() == "beta: stop\n"
     assert 'uname="beta"' not in ran.cib
     assert [path.name for path in (root / "beta/ha.d").iterdir()] == ["ha.cf.removed"]
@@ -55,10 +55,10 @@ def test_a_node_that_is_gone_is_removed_by_force_with_what_is_to_be_done(
     root = cib.parent
     other_machines(root, root / "ha.d", monkeypatch, refusing="beta", programs={"heartbeat": HEARTBEAT})
     ran = run(cib, "cluster remove -y beta")
-    assert "beta was not reached over ssh (Permission denied); it was not removed" in ran.err
+    assert "beta is unreachable over ssh (Permission denied); it was not removed" in ran.err
     assert 'uname="beta"' in ran.cib
     ran = run(cib, "cluster remove --force beta")
-    assert "Make sure that it is off" in ran.err
+    assert "Make sure that it is powered off" in ran.err
     assert f"remove {root}/ha.d/ha.cf from its disk" in ran.err
     assert 'uname="beta"' not in ran.cib
     assert (root / "alpha/ha.d/ha.cf").read_text() == "node alpha gamma\nbcast eth0\n"
@@ -68,7 +68,7 @@ def test_a_member_that_cannot_be_stopped_stays_even_by_force(cib: Path, monkeypa
     """It would go on running what the others start."""
     other_machines(cib.parent, cib.parent / "ha.d", monkeypatch, refusing="alpha")
     ran = run(cib, "cluster remove --force alpha")
-    assert "is in the cluster: enter 'heartbeat stop' there, then remove it" in ran.err
+    assert "is still a member: run 'heartbeat stop' on it, then remove it" in ran.err
     assert 'uname="alpha"' in ran.cib
 
 
@@ -76,5 +76,5 @@ def test_who_could_not_be_told_is_named(cib: Path, monkeypatch: pytest.MonkeyPat
     root = cib.parent
     other_machines(root, root / "ha.d", monkeypatch, refusing="gamma", programs={"heartbeat": HEARTBEAT})
     ran = run(cib, "cluster remove -y beta")
-    assert f"{root}/ha.d/ha.cf still names it on gamma: take it out of the 'node' lines there" in ran.err
+    assert f"still listed in {root}/ha.d/ha.cf on gamma: remove it from the 'node' and 'ucast' lines there" in ran.err
     assert 'uname="beta"' not in ran.cib

@@ -27,14 +27,16 @@ CIB = f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updat
 <primitive id="vm" class="ocf" provider="pacemaker" type="Dummy"/>
 <primitive id="unit" class="nagios" type="check_tcp"/></resources><constraints/></configuration>
 <status><node_state id="n1" uname="n1" in_ccm="1" crmd="1" join="member" expected="member"/></status></cib>"""
-JOB = "job is not run: Pacekeeper does not run class upstart"
-NOTES = [JOB, "unit is not run: Pacekeeper does not run class nagios"]
+JOB = "job is not run: Pacekeeper does not support the resource class upstart"
+NOTES = [JOB, "unit is not run: Pacekeeper does not support the resource class nagios"]
 
 
 def test_the_checks_of_a_configuration_warn_of_each() -> None:
     told = [report for report in verify_cib(CIB.encode()) if report.code == "resource.not-run"]
     assert {report.severity for report in told} == {"warning"}
-    assert sorted(report.text for report in told) == sorted(f"{note}; what needs it does not start" for note in NOTES)
+    assert sorted(report.text for report in told) == sorted(
+        f"{note}. Resources that depend on it will not start" for note in NOTES
+    )
 
 
 def test_the_status_shows_them_as_not_run() -> None:
@@ -57,14 +59,14 @@ def test_the_status_as_xml_has_them_as_what_nobody_manages() -> None:
 
 def test_health_tells_each_once_as_a_risk() -> None:
     found = findings(read_status(CIB.encode()), verify_cib(CIB.encode()), [])
-    about = [finding for finding in found if JOB in finding.text or "job runs nowhere" in finding.text]
+    about = [finding for finding in found if JOB in finding.text or "job is not running" in finding.text]
     assert [finding.level for finding in about] == ["risk"]
 
 
 def test_plans_and_explanations_are_those_of_the_cluster() -> None:
     assert plan_of(CIB.encode()) == ["will start vm on n1", *(f"note: {note}" for note in NOTES)]
     why = explanation_of(CIB.encode(), "job")[0]
-    assert why == "job is stopped because Pacekeeper does not run class upstart."
+    assert why == "job is stopped because Pacekeeper does not support the resource class upstart."
 
 
 @pytest.mark.parametrize(("options", "is_kept"), [([], False), (["--as-pacekeeper"], True)])

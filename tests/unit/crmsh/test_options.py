@@ -125,7 +125,7 @@ def test_an_operator_runs_resources_and_does_not_configure(shell: Shell) -> None
 def test_what_members_contradict_is_left_on_request(shell: Shell, cib: Path) -> None:
     shell("resource", "meta", "vip", "set", "target-role", "Started")
     err = shell("--opt", "manage-children=never", "resource", "stop", "site")[2]
-    assert "target-role=Started of 'vip' was left" in err
+    assert "target-role=Started of 'vip' was kept" in err
     assert 'value="Started"' in cib.read_text()
     assert "was removed" in shell("resource", "stop", "site")[2]
 
@@ -233,13 +233,17 @@ def test_the_file_of_a_person_is_found_without_xdg_too(monkeypatch: pytest.Monke
 
 def test_an_option_that_cannot_be_kept_is_told(cib: Path, conf: Path) -> None:
     conf.parent.parent.write_text("in the way")
-    assert "the options cannot be kept in" in run(cib, "options save").err
+    assert "cannot save the options to" in run(cib, "options save").err
     assert os.path.isfile(conf.parent.parent)
 
 
 def test_words_are_read_as_names_with_values() -> None:
     assert named_values(["a=1", "b=x=y", "c="]) == {"a": "1", "b": "x=y", "c": ""}
-    for words, text in ((["a"], "'a' is no NAME=VALUE"), (["=1"], "'=1' is no"), (["a=1", "a=2"], "a is given twice")):
+    for words, text in (
+        (["a"], "'a' is not in the form NAME=VALUE"),
+        (["=1"], "'=1' is not"),
+        (["a=1", "a=2"], "a is given twice"),
+    ):
         with pytest.raises(UsageError, match=text) as caught:
             named_values(words)
         assert caught.value.rc == exit_codes.USAGE

@@ -78,7 +78,7 @@ def test_an_instance_is_restarted_alone(cluster: Simulated) -> None:
 
 
 def test_a_restart_that_would_stop_earlier_members_takes_force(cluster: Simulated) -> None:
-    with pytest.raises(ActionError, match="only be restarted with all of cl"):
+    with pytest.raises(ActionError, match="would restart all of cl"):
         restart_on(cluster, "b", "n2", lambda told: None)
     assert cluster.stopped == []
 
@@ -98,11 +98,11 @@ def test_the_maintenance_of_another_node_does_not_keep_from_it(cluster: Simulate
         ("--restart -r d", 105, "d is not running anywhere"),
         ("--restart -r a:7", 105, "a:7 is not running anywhere"),
         ("--restart -r c -N n9", 105, "Node 'n9' not found"),
-        ("-r c -p x -v 1 -N n1", 64, "the same for all nodes"),
-        ("-r c -d x -N n1", 64, "the same for all nodes"),
-        ("-r d -D -t primitive -N n1", 64, "the same for all nodes"),
-        ("-r c --force-stop -N n1", 64, "enter it on n1"),
-        ("--list-agents ocf -N n1", 64, "enter it on n1"),
+        ("-r c -p x -v 1 -N n1", 64, "applies to all nodes"),
+        ("-r c -d x -N n1", 64, "applies to all nodes"),
+        ("-r d -D -t primitive -N n1", 64, "applies to all nodes"),
+        ("-r c --force-stop -N n1", 64, "run it on n1"),
+        ("--list-agents ocf -N n1", 64, "run it on n1"),
     ],
 )
 def test_what_cannot_heed_the_node_does_nothing(
@@ -171,7 +171,7 @@ def test_a_copy_that_is_not_to_be_had_ends_the_input(
 ) -> None:
     assert crm.main(["cib", "new", "taken"]) == 0
     assert script(monkeypatch, f"primitive y ocf:pacemaker:Dummy\n{line}\n{NEW}") == 1
-    assert "the input ends here" in capsys.readouterr().err
+    assert "the script was aborted" in capsys.readouterr().err
     assert cib.read_text() == CLUSTER
 
 
@@ -191,7 +191,8 @@ def test_a_trial_reaches_no_machine(
     for name in ("run", "Popen"):
         monkeypatch.setattr(f"subprocess.{name}", lambda *words, **more: pytest.fail(f"{words} was run"))
     crm.main([*way, *line.split()])
-    assert (" acts on " if way[1:] or "secret" not in line else "would") in capsys.readouterr().err
+    refusal = " affects the real cluster nodes" if way[1:] else " acts on machines"
+    assert (refusal if way[1:] or "secret" not in line else "would") in capsys.readouterr().err
     assert not (cib.parent / "PACEKEEPER_STATE_DIR").exists()
     assert cib.read_text() == CLUSTER
 

@@ -35,10 +35,10 @@ def test_what_a_file_is_packed_with_makes_no_difference(
 def test_what_is_damaged_or_cut_off_is_told(tmp_path: Path, end: str) -> None:
     path = tmp_path / f"cib{end}"
     path.write_bytes(b"no archive at all")
-    with pytest.raises(ValueError, match="not compressed as its name says"):
+    with pytest.raises(ValueError, match="in the format that its suffix indicates"):
         read_at_most(path, path.name, 1000)
     path.write_bytes(packed(TWO_NODES.encode(), path.name)[:100])
-    with pytest.raises(ValueError, match="is cut off"):
+    with pytest.raises(ValueError, match="is truncated"):
         read_at_most(path, path.name, 1_000_000)
 
 

@@ -98,7 +98,7 @@ def test_changes_whose_commit_was_refused_are_asked_about_when_one_leaves(termin
     terminal.type("configure\r", "configure#")
     terminal.type("location l nosuch 5: alpha\r", "configure*#")
     terminal.type("commit\r", "(y/n)")
-    terminal.type("n\r", "put the errors right")
+    terminal.type("n\r", "fix the errors")
     terminal.type("quit\r", "changes pending")
     terminal.child.send("n\r")
     terminal.child.expect(pexpect.EOF)
@@ -124,7 +124,7 @@ def test_a_line_that_says_what_to_configure_is_not_asked_about_again(terminal: T
     assert "(y/n)" not in terminal.text()
     assert terminal.type("configure primitive q ocf:pacekeeper:Dumy\r", "start q").count("there is no agent") == 1
     terminal.type("configure location l nosuch 5: alpha\r", "(y/n)")
-    terminal.type("n\r", "put the errors right")
+    terminal.type("n\r", "fix the errors")
     terminal.type("quit\r", ")# quit")
     terminal.child.expect(pexpect.EOF)
     assert "nosuch" not in terminal.cib.read_text()
@@ -132,7 +132,7 @@ def test_a_line_that_says_what_to_configure_is_not_asked_about_again(terminal: T
 
 def test_what_is_wrong_is_said_while_the_line_is_typed(terminal: Terminal) -> None:
     terminal.type("configure\r", "configure#")
-    terminal.type("colocation c db ", "'db' cannot stand here")
+    terminal.type("colocation c db ", "'db' is not allowed here")
     terminal.type("\x03", "configure#")
     terminal.type("order o Mandatory: db \t\t", "site")
 

@@ -35,7 +35,7 @@ def test_one_command_makes_what_both_sides_need_and_opens_the_port(cib: Path) ->
     assert 'epoch="6"' in ran.cib, "only a new epoch is kept on disk"
     directory = cib.parent / "remote"
     assert str(directory / CA) in ran.err
-    assert "on this node only; 'crm cluster remote copy' gives" in ran.err
+    assert "on this node only; run 'crm cluster remote copy' to update" in ran.err
     assert {path.name: stat.S_IMODE(path.stat().st_mode) for path in directory.iterdir()} == {
         "ca.pem": 0o644, "ca.key": 0o600, "server.pem": 0o600, "users": 0o600,
     }  # fmt: skip
@@ -55,7 +55,7 @@ def test_a_port_that_is_none_is_refused(cib: Path) -> None:
 def test_a_certificate_lets_a_user_in_until_the_user_is_deleted(cib: Path) -> None:
     ran = run(cib, "cluster remote enable", "cluster remote certificate bob", "cluster remote show")
     assert ran.out.endswith("bob: 1 certificate\n")
-    assert "no access list holds for bob" in ran.err
+    assert "no ACL applies to bob" in ran.err
     own = cib.parent / "bob.pem"
     assert stat.S_IMODE(own.stat().st_mode) == 0o600
     assert users_of(cib.parent / "remote").certificates == {fingerprint(own.read_bytes()): "bob"}
@@ -69,9 +69,9 @@ def test_a_certificate_of_another_ca_can_be_trusted(cib: Path) -> None:
     company = make_ca("Some company")
     (cib.parent / "carol.pem").write_bytes(issue(*company, "carol", server=False))
     ran = run(cib, "cluster remote trust carol carol.pem", "cluster remote trust carol cib.xml", "cluster remote show")
-    assert "cib.xml is no certificate" in ran.err
+    assert "cib.xml is not a certificate" in ran.err
     assert "carol: 1 certificate" in ran.out
-    assert "can't sign" in run(cib, "cluster remote certificate dave").err
+    assert "cannot sign" in run(cib, "cluster remote certificate dave").err
 
 
 def test_a_password_is_read_from_standard_input_but_not_from_among_commands(
@@ -83,9 +83,9 @@ def test_a_password_is_read_from_standard_input_but_not_from_among_commands(
     users = users_of(cib.parent / "remote")
     assert users.passwords["alice"].matches("secret")
     assert "secret" not in (cib.parent / "remote" / USERS).read_text()
-    with pytest.raises(CommandError, match="empty password"):
+    with pytest.raises(CommandError, match="password must not be empty"):
         password(session, ["alice"])
-    assert "can't stand among commands" in run(cib, "cluster remote password alice").err
+    assert "cannot be set from a crm script" in run(cib, "cluster remote password alice").err
 
 
 def test_the_other_nodes_get_the_same_files_over_ssh(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,7 +93,8 @@ def test_the_other_nodes_get_the_same_files_over_ssh(cib: Path, monkeypatch: pyt
     assert "there is nothing to copy" in run(cib, "cluster remote copy").err
     ran = run(cib, "cluster remote enable", "cluster remote copy")
     assert ran.out == "alpha: has the same certificates and users\n"
-    assert f"beta: Permission denied; by hand: scp -rp {cib.parent}/remote root@beta:{cib.parent}/" in ran.err
+    command = f"scp -rp {cib.parent}/remote root@beta:{cib.parent}/"
+    assert f"beta: Permission denied; to copy the files manually, run: {command}" in ran.err
     here, there = cib.parent / "remote", cib.parent / "alpha" / "remote"
     for name in ("ca.key", "ca.pem", "server.pem", "users"):
         assert (there / name).read_bytes() == (here / name).read_bytes()
@@ -102,10 +103,10 @@ def test_the_other_nodes_get_the_same_files_over_ssh(cib: Path, monkeypatch: pyt
 
 def test_a_ready_role_says_what_a_user_may_do(cib: Path) -> None:
     ran = run(cib, "cluster remote role alice look", "cluster remote role alice operate")
-    assert "alice may look at everything, and change nothing" in ran.err
-    assert "access lists are off" in ran.err
+    assert "alice has read-only access" in ran.err
+    assert "ACLs are disabled" in ran.err
     assert '<role id="console-operate"/>' in ran.cib
     assert '<role id="console-look"/>' not in ran.cib
     assert "did you mean 'operate'?\nexpected one of look" in run(cib, "cluster remote role alice operat").err
     assert "<acl_target" not in run(cib, "cluster remote role alice none").cib
-    assert "no access list names 'alice'" in run(cib, "cluster remote role alice none").err
+    assert "user 'alice' has no ACL entry" in run(cib, "cluster remote role alice none").err

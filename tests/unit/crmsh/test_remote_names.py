@@ -62,7 +62,9 @@ def test_looking_at_them_makes_no_entry(cib: Path) -> None:
     assert ran.cib == before
 
 
-@pytest.mark.parametrize(("command", "said"), [("add", "can't have a vote"), ("delete", "stop and delete that first")])
+@pytest.mark.parametrize(
+    ("command", "said"), [("add", "cannot be a voting member"), ("delete", "stop and delete that resource first")]
+)
 def test_they_are_not_added_or_deleted_like_members(cib: Path, command: str, said: str) -> None:
     ran = run(cib, f"node {command} db7")
     assert ran.failed
@@ -131,7 +133,7 @@ def test_one_that_is_absent_is_plainly_offline_and_says_why(cib: Path) -> None:
     assert f"Not usable: db7 is offline: {WHY}" in run(cib, "explain web").out
 
 
-@pytest.mark.parametrize(("lines", "said"), [(LOST, "is lost and not fenced yet"), ("", "has not been reached yet")])
+@pytest.mark.parametrize(("lines", "said"), [(LOST, "is lost and not fenced yet"), ("", "is not connected yet")])
 def test_health_tells_a_lost_one_from_a_new_one(cib: Path, lines: str, said: str) -> None:
     cib.write_text(cluster(lines))
     assert f"remote node db7 {said}" in run(cib, "cluster health").out
@@ -140,7 +142,7 @@ def test_health_tells_a_lost_one_from_a_new_one(cib: Path, lines: str, said: str
 def test_what_is_stopped_on_request_is_no_missing_node(cib: Path) -> None:
     cib.write_text(cluster("state db7 in_ccm=0\nhistory n2 web start 0\nhistory n1 g stop 0\nhistory n1 vm stop 0"))
     ran = run(cib, "resource stop db7", "resource stop vm", "cluster health")
-    assert "all nodes are there" in ran.out, ran.out
+    assert "all nodes are online" in ran.out, ran.out
 
 
 def test_they_have_no_part_in_the_quorum_when_a_loss_is_thought_through() -> None:
@@ -153,10 +155,10 @@ def test_they_have_no_part_in_the_quorum_when_a_loss_is_thought_through() -> Non
 
 def test_the_console_shows_each_kind(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", cluster(ABSENT))
-    assert "2 of 2 nodes are there" in words(browser.get("/").text)
+    assert "2 of 2 nodes online" in words(browser.get("/").text)
     remote = words(browser.get("/nodes/db7").text)
     assert WHY in remote
-    assert "it is switched off by power" in remote
+    assert "This node can be fenced by power" in remote
     assert "runs on n2" in words(browser.get("/nodes/box-0").text)
     assert "db7" in words(browser.get("/fencing").text)
     assert "web" in words(Browser(tmp_path / "up.xml", cluster()).get("/what-if?lost=db7").text)

@@ -67,7 +67,7 @@ def test_a_report_holds_what_happened_and_no_secret(cib: Path, tmp_path: Path) -
     assert not any(SECRET.encode() in data for data in kept)
     assert not any(SECRET in path.read_text() for path in part.iterdir() if path.is_file())
     analysis = (tmp_path / "unpacked/outage/analysis.txt").read_text()
-    assert f"What agents said when they failed (1):\n  2026-03-01 10:00:10 {HERE}: db: start failed (1)" in analysis
+    assert f"Error output of agents (1):\n  2026-03-01 10:00:10 {HERE}: db: start failed (1)" in analysis
 
 
 def test_a_report_has_the_versions_of_its_time_and_the_one_before(cib: Path, tmp_path: Path) -> None:
@@ -96,14 +96,14 @@ cd {Path(__file__).parents[3]} && eval "exec {sys.executable} -m crmsh.shell.${{
     monkeypatch.setenv("PATH", f"{ssh.parent}:{os.environ['PATH']}")
     monkeypatch.setenv("CIB_file", str(cib))
     ran = run(cib, f"report -v -d -M -n 'alpha beta' -L 'start f.iled' {FRAME} {tmp_path}/outage")
-    assert "INFO: collecting what is on alpha, beta" in ran.err
+    assert "INFO: collecting data from alpha, beta" in ran.err
     assert re.search(r"INFO: alpha: \d+ files, \d+ KiB, in ", ran.err)
     assert ran.out == f"{tmp_path}/outage\n"
-    assert "nothing of beta: beta: no route to host. On beta: 'crm report -S -d " in ran.err
+    assert "cannot collect data from beta: beta: no route to host. Run 'crm report -S -d " in ran.err
     assert (tmp_path / "outage/alpha/ha-log.txt").read_text().count("transition.begins") == 2
     analysis = (tmp_path / "outage/analysis.txt").read_text()
-    assert "nothing of beta" in analysis
-    assert "Lines that were looked for (1):\n  2026-03-01 10:00:10 alpha: db: start failed (1)" in analysis
+    assert "cannot collect data from beta" in analysis
+    assert "Lines that match the search pattern (1):\n  2026-03-01 10:00:10 alpha: db: start failed (1)" in analysis
     assert sorted(path.name for path in (tmp_path / "outage").iterdir()) == ["alpha", "analysis.txt"]
 
 
@@ -121,7 +121,7 @@ def test_an_existing_report_is_replaced_only_where_that_is_asked_for(cib: Path, 
     assert "exists: name another destination, or replace it with -Z" in run(cib, f"report -S -M {tmp_path}/outage").err
     assert (tmp_path / "outage.tar.bz2").read_text() == "precious"
     assert not run(cib, f"report -S -M -Z {tmp_path}/outage").failed
-    assert "holds no report: it is not replaced" in run(cib, f"report -S -M -Z -d {tmp_path}/state").err
+    assert "not a report, so it was not replaced" in run(cib, f"report -S -M -Z -d {tmp_path}/state").err
     assert (tmp_path / "state/pengine").is_dir()
 
 
@@ -131,7 +131,7 @@ def test_a_node_without_a_running_cluster_reports_what_is_on_its_disk(cib: Path,
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CIB_")}
     command = [sys.executable, "-m", "crmsh.shell.crm", "report", "-S", "-M", "-d", str(tmp_path / "outage")]
     ran = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
-    assert "the configuration is that on the disk, the status is missing" in ran.stderr
+    assert "the status is missing, and the configuration was read from disk" in ran.stderr
     assert "primitive vip IPaddr2" in (tmp_path / "outage" / HERE / "configuration.txt").read_text()
 
 
@@ -167,20 +167,20 @@ def test_a_split_is_told_with_both_sides_and_how_long_it_lasted() -> None:
         [*(view(0, name, everybody) for name in ("n1", "n2", "n3")), view(10, "n1", "n1,n2"), view(10, "n2", "n1,n2"),
          view(11, "n3", "n3"), view(71, "n1", everybody), view(71, "n2", everybody), view(71, "n3", everybody)]
     )  # fmt: skip
-    assert findings.lines() == ["Split views (1):", "  1970-01-01 00:00:11 n1, n2 | n3: for 1 min"]
+    assert findings.lines() == ["Network partitions (1):", "  1970-01-01 00:00:11 n1, n2 | n3: for 1 min"]
 
 
 def test_a_node_that_only_died_is_no_split() -> None:
     findings = LogAnalysis(local_zone("UTC"))
     findings.read([view(0, "n1", "n1,n2"), view(0, "n2", "n1,n2"), view(10, "n1", "n1")])
-    assert findings.lines() == ["The logs tell of no failures, no fencing, no lost nodes and no errors."]
+    assert findings.lines() == ["The logs contain no failures, fencing, lost nodes or errors."]
 
 
 @pytest.mark.parametrize("name", ["../out", "/tmp/out", "a/../../out"])
 def test_a_packed_report_writes_nothing_outside_of_its_directory(tmp_path: Path, name: str) -> None:
     with tarfile.open(tmp_path / "bad.tar", "w") as archive:
         archive.addfile(tarfile.TarInfo(name))
-    with pytest.raises(Failure, match="outside of itself"):
+    with pytest.raises(Failure, match="outside its own directory"):
         unpack(tmp_path / "bad.tar", tmp_path / "place")
     assert [path.name for path in tmp_path.iterdir()] == ["bad.tar"]
 
@@ -277,4 +277,4 @@ def test_crmshs_report_gets_this_nodes_part_masked(cib: Path, words: str, flag: 
 
 @pytest.mark.parametrize("words", ["__slave", "__slave FROM_TIME=inf", "__collector", "__collector []"])
 def test_a_collector_without_a_time_frame_is_refused(cib: Path, words: str) -> None:
-    assert "is for crmsh's own report" in run(cib, f"report {words}").err
+    assert "is used internally by crmsh" in run(cib, f"report {words}").err

@@ -77,7 +77,7 @@ def fence_through(root: Path, *disks: str) -> None:
 def test_a_first_disk_is_written_and_every_node_watches_it_from_its_next_start(root: Path) -> None:
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
     assert not ran.failed, ran.err
-    assert f"all nodes reset themselves when {root}/one fails" in ran.err
+    assert f"if {root}/one fails, all nodes reset themselves" in ran.err
     assert "Timeout (msgwait)  : 10" in (root / "one").read_text()
     for name in ("alpha", "beta"):
         settings = read_settings((root / name / "default/sbd").read_text())
@@ -94,7 +94,7 @@ def test_a_first_disk_is_written_and_every_node_watches_it_from_its_next_start(r
 def test_no_disk_is_overwritten_without_a_yes(root: Path) -> None:
     (root / "one").write_text("somebody's data")
     ran = run(root / "cib.xml", f"sbd device add {root}/one")
-    assert f"all that is on {root}/one would be lost" in ran.err
+    assert f"all data on {root}/one would be lost" in ran.err
     assert (root / "one").read_text() == "somebody's data"
     assert "SBD_PACEMAKER=yes" in (root / "alpha/default/sbd").read_text()
 
@@ -105,7 +105,7 @@ def test_a_single_command_on_a_terminal_asks_before_it_overwrites(root: Path, mo
         monkeypatch.setattr(stream, "isatty", lambda: True)
     monkeypatch.setattr("builtins.input", lambda question: questions.append(question) or "y")
     level.device(ShellSession(FileBackend(str(root / "cib.xml"))), ["add", f"{root}/one"])
-    assert questions == [f"All that is on {root}/one will be lost. Go on? (y/n) "]
+    assert questions == [f"All data on {root}/one will be lost. Continue? (y/n) "]
     assert f'SBD_DEVICE="{root}/one"' in (root / "alpha/default/sbd").read_text()
 
 
@@ -114,7 +114,7 @@ def test_a_disk_that_is_watched_is_not_written_anew(root: Path) -> None:
     watch(root, "one", nodes=("beta",))
     before = (root / "one").read_text()
     ran = run(root / "cib.xml", "sbd configure watchdog-timeout=20 -y")
-    assert f"sbd watches {root}/one on beta and may reset the node" in ran.err
+    assert f"sbd watches {root}/one on beta, and may reset a node" in ran.err
     assert (root / "one").read_text() == before
     watch(root)
     ran = run(root / "cib.xml", "sbd configure watchdog-timeout=20 -y")
@@ -129,11 +129,11 @@ def test_a_node_that_watches_nothing_is_an_alarm_where_the_disk_is_used(root: Pa
     watch(root, "one", nodes=("alpha",))
     ran = run(root / "cib.xml", "sbd status")
     assert ran.failed
-    assert f"beta does not watch {root}/one: 'kill' would report it as fenced while it goes on" in ran.err
+    assert f"beta does not watch {root}/one, so 'kill' would report it as fenced while it keeps running" in ran.err
     run(root / "cib.xml", "resource stop kill")
     assert not run(root / "cib.xml", "sbd status").failed
     watch(root, "one")
-    assert "'kill' is stopped, and could fence" in run(root / "cib.xml", "sbd status").err
+    assert "'kill' is stopped but ready for use" in run(root / "cib.xml", "sbd status").err
     run(root / "cib.xml", "resource start kill")
     ran = run(root / "cib.xml", "sbd status")
     assert not ran.failed, ran.err
@@ -146,9 +146,9 @@ def test_a_further_disk_is_fenced_through_once_all_watch_it(root: Path) -> None:
     watch(root, "one")
     ran = run(root / "cib.xml", f"sbd device add {root}/two -y")
     assert f'value="{root}/one"' in ran.cib
-    assert "can be used" not in run(root / "cib.xml", "sbd status").err
+    assert "for fencing, run" not in run(root / "cib.xml", "sbd status").err
     ran = run(root / "cib.xml", f"sbd device remove {root}/one")
-    assert "'kill' fences through no other disk" in ran.err
+    assert "'kill' would have no disk left" in ran.err
     watch(root, "one", "two")
     assert f"'crm resource param kill set devices {root}/one,{root}/two'" in run(root / "cib.xml", "sbd status").err
 
@@ -161,7 +161,7 @@ def test_a_disk_that_goes_is_no_longer_written_to(root: Path) -> None:
     assert not ran.failed, ran.err
     assert f'value="{root}/two"' in ran.cib
     assert f'SBD_DEVICE="{root}/two"' in (root / "beta/default/sbd").read_text()
-    assert "no disk would be left" in run(root / "cib.xml", f"sbd device remove {root}/two").err
+    assert "cannot remove the last disk" in run(root / "cib.xml", f"sbd device remove {root}/two").err
 
 
 def test_what_ends_fencing_through_disks_deletes_the_resource_that_writes(root: Path) -> None:
@@ -177,14 +177,14 @@ def test_what_ends_fencing_through_disks_deletes_the_resource_that_writes(root: 
     ("line", "expected"),
     [
         ("sbd device add /dev/none", "/dev/none is not a disk on alpha, beta"),
-        ("sbd device add relative", "'relative' is not the whole path of a device"),
+        ("sbd device add relative", "'relative' is not an absolute device path"),
         ("sbd device drop /dev/none", "expected add or remove"),
         ("sbd device remove /dev/none", "/dev/none is not used; sbd uses no disk"),
-        ("sbd configure watchdog-timeout=20", "sbd takes one to 3 disks: 'crm sbd device add DISK' gives it one"),
+        ("sbd configure watchdog-timeout=20", "sbd requires 1 to 3 disks: run 'crm sbd device add DISK' to add one"),
         ("sbd configure watchdog-timeout=-1", "'-1' is not a number of seconds above 0"),
         ("sbd configure watchdog=5", "configure: 'watchdog=5': expected show, or watchdog-timeout=…"),
         ("sbd configure show disks", "unknown part 'disks'"),
-        ("sbd configure device={}/one watchdog-timeout=9 msgwait-timeout=9", "may need 18 s to be down"),
+        ("sbd configure device={}/one watchdog-timeout=9 msgwait-timeout=9", "may take 18 s, twice its"),
     ],
 )
 def test_what_cannot_be_done_is_refused_with_what_to_do(root: Path, line: str, expected: str) -> None:
@@ -202,7 +202,8 @@ def test_a_node_without_a_watchdog_keeps_its_cluster(root: Path) -> None:
     """Heartbeat waits for sbd, which does not start without."""
     (root / "watchdog").unlink()
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
-    assert f"there is no watchdog {root}/watchdog on alpha: 'modprobe softdog' makes one" in ran.err
+    assert f"there is no watchdog {root}/watchdog on alpha" in ran.err
+    assert "run 'modprobe softdog'" in ran.err
     assert (root / "one").read_text() == ""
 
 
@@ -210,7 +211,7 @@ def test_a_node_without_sbd_is_named_and_nothing_is_changed(root: Path) -> None:
     (root / "beta/default/sbd").unlink()
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
     assert "ERROR: 1: beta: cat: " in ran.err
-    assert "every node has to be reached and to have sbd installed" in ran.err
+    assert "every node must be reachable and have sbd installed" in ran.err
     assert (root / "one").read_text() == ""
 
 
@@ -229,7 +230,7 @@ def test_the_agent_waits_as_long_as_a_message_takes(root: Path) -> None:
         assert (ran.failed, "'crm resource param kill set power_timeout 36'" in ran.err) == (failed, True)
     run(root / "cib.xml", "resource param kill delete power_timeout")
     ran = run(root / "cib.xml", "sbd status")
-    assert (ran.failed, "on a node of an earlier version 'kill' gives up after 30 s" in ran.err) == (False, True)
+    assert (ran.failed, "an earlier version, 'kill' times out after only 30 s" in ran.err) == (False, True)
 
 
 def test_the_wizard_reads_from_the_disk_how_long_a_message_takes(root: Path) -> None:

@@ -47,7 +47,7 @@ def test_the_newest_schema_is_not_upgraded(cib: Path) -> None:
 
 def test_changes_that_were_not_written_are_not_lost_by_an_upgrade(cib: Path) -> None:
     ran = run(cib, "configure", "property batch-limit=5", "upgrade force", "commit")
-    assert "there are changes that were not written" in ran.err
+    assert "changes are pending" in ran.err
     assert 'name="batch-limit"' in ran.cib
     assert 'validate-with="pacemaker-2.10"' in ran.cib
 

@@ -30,7 +30,7 @@ def test_a_value_goes_out_of_the_cib_and_back(cib: Path, tmp_path: Path) -> None
     assert 'name="ip" value="lrm://"' in ran.cib
     assert file.read_text() == "192.0.2.10"
     assert file.stat().st_mode & 0o777 == 0o600
-    assert "kept in files already" in run(cib, "resource secret vip stash ip").err
+    assert "already stored as a secret" in run(cib, "resource secret vip stash ip").err
     back = run(cib, "resource secret vip unstash ip")
     assert 'name="ip" value="192.0.2.10"' in back.cib
     assert not file.exists()
@@ -39,11 +39,11 @@ def test_a_value_goes_out_of_the_cib_and_back(cib: Path, tmp_path: Path) -> None
 def test_a_value_is_set_and_deleted_without_the_cib_ever_having_it(cib: Path, tmp_path: Path) -> None:
     ran = run(cib, "resource secret db set passwd geheim", "resource secret db set passwd offen")
     assert 'name="passwd" value="lrm://"' in ran.cib
-    assert "'resource restart db' applies it" in ran.err
+    assert "run 'crm resource restart db' to apply it" in ran.err
     assert (tmp_path / "state/secrets/db/passwd").read_text() == "offen"
     assert "passwd" not in run(cib, "resource secret db delete passwd").cib
     assert not (tmp_path / "state/secrets/db/passwd").exists()
-    assert "is no primitive" in run(cib, "resource secret site set x y").err
+    assert "is not a primitive" in run(cib, "resource secret site set x y").err
     assert "usage: secret RSC" in run(cib, "resource secret db burn x").err
 
 
@@ -66,8 +66,8 @@ sys.exit(subprocess.run(["sh", "-c", command.replace(state, "{tmp_path}/" + node
     (tmp_path / "beta/secrets/db/passwd").write_text("other")
     assert secret.compare(nodes) == {
         "alpha": "",
-        "beta": "another value",
-        "gamma": "could not be looked at: no route to host",
+        "beta": "the value differs",
+        "gamma": "could not be checked: no route to host",
     }
     assert secret.remove(nodes) == ["gamma: no route to host"]
     assert not (tmp_path / "alpha/secrets/db/passwd").exists()
@@ -98,8 +98,8 @@ def test_who_gives_a_value_in_the_command_line_of_a_terminal_is_warned(
     for stdin, warned in ((Terminal(), True), (io.StringIO(), False)):
         monkeypatch.setattr("sys.stdin", stdin)
         assert crm.main([*command, "geheim"]) == 0
-        assert ("every user could see the value in the process list" in capsys.readouterr().err) == warned
+        assert ("the value was visible in the process list" in capsys.readouterr().err) == warned
     assert crm.main(["help", "resource", "secret"]) == 0
     said = capsys.readouterr().out
-    assert "set PARAM|" in said
+    assert "set PARAM [VALUE]|" in said
     assert "Example: crm resource secret fence-n1 set password" in said

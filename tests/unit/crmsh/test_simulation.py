@@ -193,7 +193,7 @@ def test_names_of_nodes_are_known_in_whatever_letters(lab: Lab) -> None:
 def test_a_node_that_is_named_but_not_there_is_told_with_those_that_are(lab: Lab, option: str) -> None:
     done = lab.run(option)
     assert done.code == 105
-    assert done.err == "crm_simulate: there is no node 'n9' in the document, which has: n1, n2\n"
+    assert done.err == "crm_simulate: there is no node 'n9' in the CIB; nodes: n1, n2\n"
     assert done.out == ""
 
 
@@ -416,7 +416,7 @@ def test_documents_that_no_file_holds_are_read_from_standard_input(lab: Lab, mon
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(CLUSTER.encode())))
     assert "Online: [ n1 n2 ]" in lab.run("-R", source=("-p",)).out
     done = lab.run("-X", source=("-p",))
-    assert (done.code, "standard input can't be written to" in done.err) == (64, True)
+    assert (done.code, "cannot write to standard input" in done.err) == (64, True)
 
 
 # --- what can't be
@@ -427,13 +427,13 @@ def test_documents_that_no_file_holds_are_read_from_standard_input(lab: Lab, mon
     [
         (["-q", "maybe"], 64, "Option --quorum has the value 'maybe', expected 'true' or 'false'"),
         (["-w", "/dev/watchdog"], 64, "Option --watchdog has the value '/dev/watchdog'"),
-        (["-i", "a_start_0@n1=x"], 0, "the result 'x' is no number from 0 to 255"),
-        (["-F", "a_start_x@n1=1"], 0, "'x' is no interval in milliseconds"),
-        (["-N", "0"], 64, "Option --repeat has the value '0', expected a number from 1 on"),
+        (["-i", "a_start_0@n1=x"], 0, "the result 'x' is not a number from 0 to 255"),
+        (["-F", "a_start_x@n1=1"], 0, "'x' is not an interval in milliseconds"),
+        (["-N", "0"], 64, "Option --repeat has the value '0', expected a positive integer"),
         (["-t", "yesterday"], 65, "--set-datetime"),
-        (["-X", "-O", "/tmp/x"], 64, "--in-place and --save-output exclude each other"),
+        (["-X", "-O", "/tmp/x"], 64, "--in-place and --save-output cannot be used together"),
         (["--nonsense"], 64, "Unknown option --nonsense"),
-        (["word"], 0, "belongs to no option: word"),
+        (["word"], 0, "belong to no option: word"),
         (["-G", "{}/missing/graph.xml"], 73, "Couldn't write"),
         (["-D", "{}/missing/graph.dot"], 73, "Couldn't write"),
         (["-I", "{}/missing/in.xml"], 73, "Couldn't write"),

@@ -35,7 +35,7 @@ def test_a_device_is_asked_with_its_secrets_and_the_reason_is_that_of_its_monito
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         return done.returncode, done.stderr
 
-    assert "the value of password can't be read" in asked()[1]
+    assert "cannot read the secret password" in asked()[1]
     secret = tmp_path / "secrets/board/password"
     secret.parent.mkdir(parents=True)
     secret.touch(0o600)

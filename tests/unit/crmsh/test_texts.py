@@ -82,7 +82,7 @@ def test_options_of_older_clusters_are_upgraded_as_in_a_document(cib: Path) -> N
         "  stonith_enabled=false default-action-timeout=60\n",
     )
     assert "option expected-quorum-votes=2 is dropped: it has no effect any more" in ran.err
-    assert "resource-stickiness=100 stands in rsc_defaults now, no longer in property" in ran.err
+    assert "resource-stickiness=100 was moved from the cluster properties to rsc_defaults" in ran.err
     assert ran.out == (
         "property cib-bootstrap-options: \\\n\tstonith-enabled=false\n"
         "rsc_defaults rsc-options: \\\n\tresource-stickiness=100\n"
@@ -104,7 +104,7 @@ def test_levels_for_all_nodes_hold_for_those_that_come_later(cib: Path) -> None:
 
 def test_of_two_objects_with_one_name_none_gets_lost(cib: Path) -> None:
     ran = load(cib, "primitive a Dummy fake=1\nprimitive a Dummy fake=2\n")
-    assert "text.crm:2: 'a' stands twice in this text; nothing was taken over" in ran.err
+    assert "text.crm:2: 'a' is defined twice in the input; nothing was loaded" in ran.err
     assert ran.cib == EMPTY
 
 
@@ -145,9 +145,9 @@ def test_an_edit_of_what_another_one_changed_meanwhile_is_kept_in_a_file(
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setenv("EDITOR", f'sh -c \'sed -i s/score=.100/score=\\"99/ {cib}; sed -i "s/db 100:/db 150:/" $0\'')
     edited = run(cib, "configure edit", force=True)
-    assert "changed by somebody else meanwhile: rsc_location db-on-beta" in edited.err
+    assert "conflicting changes were committed while you were editing: rsc_location db-on-beta" in edited.err
     assert "location db-on-beta db 150: beta" in (tmp_path / "cache/crm/edited.crm").read_text()
 
 
 def test_a_file_without_objects_is_told(cib: Path) -> None:
-    assert "text.crm holds no objects: nothing was taken over" in load(cib, "").err
+    assert "text.crm contains no objects: nothing was loaded" in load(cib, "").err

@@ -89,13 +89,13 @@ def test_cibadmin_commits_a_transaction_as_one_change(cib: Path) -> None:
 @pytest.mark.parametrize(
     ("last", "rc", "told"),
     [
-        (command("create", NEW, cib_section="resources"), 108, "request 2 of 2 (create) is refused, and so none"),
+        (command("create", NEW, cib_section="resources"), 108, "request 2 of 2 (create) was rejected, so none"),
         (command("create", '<rsc_location id="l" rsc="m"/>', cib_section="constraints"), 78, "request 2 of 2"),
-        (command("query"), 3, "command 2: 'cib_query' can't be part of a transaction"),
-        (command("bump", cib_host="alpha"), 3, "not for one node"),
+        (command("query"), 3, "command 2: 'cib_query' cannot be part of a transaction"),
+        (command("bump", cib_host="alpha"), 3, "cib_host is not allowed"),
         (command("bump", cib_callopt="512"), 3, "dry run"),
-        (command("bump", cib_callopt="x"), 70, "a sum of bits"),
-        (command("create", NEW + NEW), 70, "holds one element, not 2"),
+        (command("bump", cib_callopt="x"), 70, "a decimal bit mask"),
+        (command("create", NEW + NEW), 70, "must contain one element, not 2"),
         (command("erase"), 107, "--force"),
         ("<primitive/>", 70, "expected <cib_command>"),
     ],
@@ -151,7 +151,7 @@ def test_cibadmin_refuses_an_invalid_change_and_names_the_fault(cib: Path, capsy
             "unknown value 'pacemaker-99'",
         ),
         (EMPTY.replace("<resources/>", '<resources><primitive id="a"/></resources>'), "primitive"),
-        (TWO_NODES.replace('id="web"', 'id="vip"', 1), "the id 'vip' is taken"),
+        (TWO_NODES.replace('id="web"', 'id="vip"', 1), "the id 'vip' is already in use"),
         (TWO_NODES.replace('then="site"', 'then="sight"'), "'sight'"),
         (TWO_NODES.replace('name="monitor" interval="10s"', 'name="monitor" interval="often"'), "often"),
         (TWO_NODES.replace('value="false"', 'value="perhaps"'), "perhaps"),
@@ -425,7 +425,7 @@ def test_crm_resource_says_why_a_resource_does_not_run(cib: Path, capsys: Captur
     capsys.readouterr()
     assert crm_resource.main(["--why", "-r", "db"]) == 0
     assert capsys.readouterr().out == (
-        "Resource db is not running\n  * the configuration wants 'db' stopped (target-role)\n  * beta is offline\n"
+        "Resource db is not running\n  * 'db' is configured to remain stopped (target-role)\n  * beta is offline\n"
     )
     assert crm_resource.main(["-Y", "-r", "db", "--output-as=xml"]) == 0
     assert '<reason running="false">\n    <check id="db" remain_stopped="true"/>' in capsys.readouterr().out
@@ -448,8 +448,8 @@ def test_crm_resource_says_where_a_resource_failed_too_often_and_how_its_start_e
     assert crm_resource.main(["--why", "-r", "db", "-N", "alpha"]) == 0
     assert capsys.readouterr().out == (
         "Resource db is running on host alpha\n"  # until it is stopped, what failed to start counts as active
-        "  * it failed for good on alpha: 'crm resource cleanup db' forgets that\n"
-        "  * its start on alpha ended as 'Error occurred': no disk\n"
+        "  * it failed with a fail count of INFINITY on alpha: fix the cause, then run 'crm resource cleanup db'\n"
+        "  * its start on alpha returned 'Error occurred': no disk\n"
     )
 
 
@@ -532,7 +532,7 @@ def test_a_compressed_file_is_changed_and_stays_compressed(
     assert b'description="packed"' in bz2.decompress(path.read_bytes())
     path.write_text(TWO_NODES)
     assert cibadmin.main(["-Q"]) == 78
-    assert "not compressed as its name says" in capsys.readouterr().err
+    assert "in the format that its suffix indicates" in capsys.readouterr().err
 
 
 def test_a_change_of_a_file_keeps_the_record_of_the_clusters_last_one(cib: Path) -> None:

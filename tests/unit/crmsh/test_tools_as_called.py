@@ -71,7 +71,7 @@ def test_quiet_leaves_out_what_was_done_and_not_what_was_asked(call: Call) -> No
 def test_a_superfluous_word_is_passed_over(call: Call, line: str) -> None:
     code, out, err = call(f"{line} 2")
     assert (code, out) == (0, call(line)[1])
-    assert ("belongs to no option: 2" in err) == (not line.startswith("crm_mon"))
+    assert ("belong to no option: 2" in err) == (not line.startswith("crm_mon"))
 
 
 def test_a_property_is_deleted_as_hawk_does_it_and_only_once(call: Call) -> None:
@@ -84,7 +84,7 @@ def test_a_word_that_names_a_node_is_not_passed_over(call: Call) -> None:
     assert call("crm_standby -v on n1") == (
         64,
         "",
-        "crm_standby: 'n1' belongs to no option; for that node say --node n1\n",
+        "crm_standby: unexpected argument 'n1'; to select that node, use --node n1\n",
     )
     assert call("crm_node --force -R n1 n2")[0] == 64
 

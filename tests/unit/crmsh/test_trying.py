@@ -54,7 +54,7 @@ def test_a_dry_run_tells_what_would_change_and_changes_nothing(
 
 def test_what_the_cluster_itself_has_to_do_can_not_be_tried(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["resource", "cleanup", "vip", "--dry-run"]) == 1
-    assert "--dry-run shows changes of the configuration only" in capsys.readouterr().err
+    assert "--dry-run shows configuration changes only" in capsys.readouterr().err
 
 
 def test_a_commit_can_be_tried_and_the_changes_stay_pending(cib: Path) -> None:
@@ -73,15 +73,15 @@ def test_changes_are_taken_back_and_made_again_one_command_at_a_time(cib: Path) 
     assert "-primitive db Dummy" in ran.out
     assert "undone: primitive x Dummy" in ran.err
     assert "undone: delete db" in ran.err
-    assert "done again: delete db" in ran.err
+    assert "redone: delete db" in ran.err
     assert 'id="db"' not in ran.cib
     assert 'id="x"' not in ran.cib
 
 
 def test_after_a_new_change_what_was_undone_can_not_be_done_again(cib: Path) -> None:
     ran = run(cib, "configure", "delete db", "undo", "primitive x Dummy", "redo", "undo", "undo")
-    assert "nothing was undone that could be done again" in ran.err
-    assert "nothing was changed that could be undone" in ran.err
+    assert "there is nothing to redo" in ran.err
+    assert "there is nothing to undo" in ran.err
     assert ran.cib == TWO_NODES
 
 
@@ -110,7 +110,7 @@ def test_an_earlier_version_becomes_the_working_copy(
     assert "  1  version 0.6" in ran.out
     assert "then changed: vip" in ran.out
     assert "-\tparams ip=192.0.2.12 \\\n+\tparams ip=192.0.2.10 \\" in ran.out
-    assert "the working copy is that of version 0.5" in ran.err
+    assert "version 0.5 is now the working copy" in ran.err
     assert "there is no checkpoint '9'" in ran.err
 
 

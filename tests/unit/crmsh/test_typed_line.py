@@ -31,11 +31,11 @@ def session(tmp_path: Path) -> ShellSession:
 @pytest.mark.parametrize(
     ("line", "word", "text"),
     [
-        ("rezource ", "rezource", "'rezource' is no command here; did you mean 'resource'?"),
+        ("rezource ", "rezource", "'rezource' is not a command at this level; did you mean 'resource'?"),
         ("resource move vpi ", "vpi", "there is no resource 'vpi'; did you mean 'vip'?"),
         ("node standby gamma ", "gamma", "there is no node 'gamma'"),
-        ("history session save a b c ", "b", "too many words"),
-        ("configure colocation c db site ", "db", "'db' cannot stand here"),
+        ("history session save a b c ", "b", "too many arguments"),
+        ("configure colocation c db site ", "db", "'db' is not allowed here"),
         ("configure primitive p Dummy params a=1 op monitor role=Mastr ", "role=Mastr", "did you mean 'Master'?"),
     ],
 )
@@ -58,9 +58,12 @@ def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str
         ("configure primitive p IPaddr2 ip=192.0.2.1", "ip: IPv4 or IPv6 address (required)"),
         (
             "configure property no-quorum-policy=",
-            "What a part of the cluster without quorum does (default stop; one of",
+            "Selects how a partition reacts when it loses quorum (default stop; one of",
         ),
-        ("configure primitive p Dummy op monitor on-fail=", "on-fail: what to do when it fails (one of restart, "),
+        (
+            "configure primitive p Dummy op monitor on-fail=",
+            "on-fail: Selects how the cluster reacts when the operation fails (one of restart, ",
+        ),
         ("configure primitive p Dummy op monitr interval=1s ", "did you mean 'monitor'?"),
         ("configure group g ", "group ID RESOURCE…"),
         ("configure group 'g ", "group ID RESOURCE…"),

@@ -37,8 +37,7 @@ def test_an_unexpected_error_takes_one_line_and_the_session_goes_on(
     out, err = capsys.readouterr()
     kept = cib.parent / "cache" / "crm" / "last-error.txt"
     assert err.strip().splitlines() == [
-        f"ERROR: 2: unexpected error: KeyError: 'nonsense'; this is a fault of crm, not of the line: "
-        f"the details are in {kept}"
+        f"ERROR: 2: unexpected error: KeyError: 'nonsense'; this is a bug in crm: the details are in {kept}"
     ]
     assert out == "primitive x Dummy\n"
     assert "Traceback" in kept.read_text()
@@ -68,4 +67,4 @@ def test_shortened_names_are_for_hands_and_not_for_files(
     assert crm.main(["conf", "show", "db"]) == 0
     assert '"conf" is accepted as "configure"' in capsys.readouterr().err
     assert crm.main(["-f", str(tmp_path / "commands")]) == 1
-    assert "in a file the whole name is needed: 'configure'" in capsys.readouterr().err
+    assert "scripts must use the full name 'configure'" in capsys.readouterr().err

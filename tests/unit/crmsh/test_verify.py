@@ -74,8 +74,8 @@ def test_likely_typos_are_always_printed_and_other_advice_only_on_request(capsys
     assert crm_verify.main(["-V", "-X", text]) == 0, "advice is no mistake"
     assert capsys.readouterr().err == (
         "warning: primitive 'a': the agent does not know the parameter 'dsk'; did you mean 'disk'?\n"
-        "warning: primitive 'a': the timeout of start is 3s, the agent advises 60s or more\n"
-        "warning: primitive 'a': it has no monitor, so a failure goes unnoticed. "
+        "warning: primitive 'a': the start timeout is 3s, but the agent advises at least 60s\n"
+        "warning: primitive 'a': the resource has no monitor, so a failure goes unnoticed. "
         "Add one with 'crm configure monitor a 30s'\n"
     )
 
@@ -93,7 +93,7 @@ def test_a_configuration_that_no_later_version_takes_needs_attention(capsys: Cap
     gone = '<primitive id="n" class="nagios" type="x"><operations id="o"/></primitive>'
     same = '<primitive id="b" class="ocf" provider="own" type="Own"><operations id-ref="o"/></primitive>'
     assert crm_verify.main(["-V", "-X", document(gone + same)]) == 78
-    assert "it cannot be upgraded beyond pacemaker-3.10" in capsys.readouterr().err
+    assert "the CIB cannot be upgraded beyond pacemaker-3.10" in capsys.readouterr().err
 
 
 def test_a_configuration_that_cannot_be_brought_to_its_present_form_is_invalid(capsys: Captured) -> None:
@@ -104,8 +104,9 @@ def test_a_configuration_that_cannot_be_brought_to_its_present_form_is_invalid(c
     )
     assert crm_verify.main(["-V", "-X", document(same, options=gone, version="2.10")]) == 78
     told = capsys.readouterr().err
-    assert "error: cib: this configuration of pacemaker-2.10 can't be used: it can't be upgraded" in told
-    assert "rule: attribute 'id-ref' names 'r', but nothing has that id" in told
+    assert "error: cib: the configuration cannot be used" in told
+    assert "because it cannot be upgraded from the schema pacemaker-2.10" in told
+    assert "rule: attribute 'id-ref' refers to 'r', which does not exist" in told
 
 
 def test_without_a_source_there_is_nothing_to_check(capsys: Captured) -> None:

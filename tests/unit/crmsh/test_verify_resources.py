@@ -42,7 +42,7 @@ def test_a_missing_monitor_is_reported_with_advice_that_works():
     cluster = cluster_with()
     assert crm(cluster, "configure primitive a ocf:pacekeeper:Dummy").verdict == (False, [])
     at_prompt = crm(cluster, "configure primitive b ocf:pacekeeper:Dummy", interactive=True, agree=True)
-    assert re.findall(r"'(\w)': it has no monitor", at_prompt.err) == ["b"]
+    assert re.findall(r"'(\w)': the resource has no monitor", at_prompt.err) == ["b"]
     found = crm(cluster, "verify")
     advice = re.findall(r"'crm (.*)'", found.err)
     assert (found.failed, len(advice)) == (False, 2)

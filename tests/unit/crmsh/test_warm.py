@@ -27,7 +27,7 @@ SERVER = f"""
 import sys
 sys.path.insert(0, {str(ROOT)!r})
 from crmsh.warm import server
-server.CARRIED_OUT = {{name: "tests.unit.crmsh.warm_tools:" + name for name in {TOOLS}}}
+server.WARM_TOOLS = {{name: "tests.unit.crmsh.warm_tools:" + name for name in {TOOLS}}}
 server.MODULES = ()
 """
 
@@ -135,7 +135,7 @@ def test_an_end_by_exit_and_by_an_error_is_passed_on(place: Place) -> None:
 def test_an_answer_that_cannot_be_written_is_told(place: Place) -> None:
     done = place.call("show", shell='exec "$@" >/dev/full')
     assert done.returncode == 120
-    assert "show: not all of the answer could be written: [Errno 28] No space left on device" in done.stderr
+    assert "show: could not write all output: [Errno 28] No space left on device" in done.stderr
     assert [place.call("end", "0").stdout for _ in range(4)] == [""] * 4, "nobody else gets it"
 
 

@@ -158,8 +158,10 @@ def test_at_the_prompt_a_wizard_asks_for_what_is_missing_until_it_is_good(
 ) -> None:
     answers = ["vip", "address", "192.0.2.300", "192.0.2.30", "y"]
     questions, text = dialog(cib, answers, "virtual-ip")
-    twice = ["Id of the address's resource, as vip: "] * 2 + ["The address, as 192.0.2.10: "] * 2
-    assert questions == [*twice, "Configure this? (y/n) "]
+    twice = ["Resource ID of the virtual IP, for example vip: "] * 2 + [
+        "Virtual IP address, for example 192.0.2.10: "
+    ] * 2
+    assert questions == [*twice, "Commit this configuration? (y/n) "]
     told = capsys.readouterr().err
     assert "the id 'vip' is in use" in told
     assert "ip=192.0.2.300: expected an IPv4 or IPv6 address" in told
@@ -254,7 +256,15 @@ def test_no_page_has_what_only_debian_has_on_another_distribution(system: str, b
 @pytest.mark.parametrize(
     ("system", "wizard", "lines"),
     [
-        ("rhel", "apache", ["Before, on each node, with RHEL:", "dnf install httpd", "systemctl disable --now httpd"]),
+        (
+            "rhel",
+            "apache",
+            [
+                "Run first on each node, to install the RHEL packages:",
+                "dnf install httpd",
+                "systemctl disable --now httpd",
+            ],
+        ),
         ("sles", "apache", ["zypper install apache2", "systemctl disable --now apache2"]),
         ("fedora", "nfsserver", ["dnf install nfs-utils"]),
         ("rhel", "azure-ip", ["dnf install resource-agents resource-agents-cloud socat"]),
@@ -287,11 +297,11 @@ def test_nfs_clients_are_told_from_the_address_once_it_is_there(cib: Path) -> No
 
 def test_the_database_asks_for_its_disk_and_warns_without_one(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     questions, text = dialog(cib, ["/var/db/data", "192.0.2.30", "", "n"], "postgresql")
-    assert questions[2].endswith("as /dev/sdb1 (empty: none): ")
-    assert "each node has a database of its own" in capsys.readouterr().err
+    assert questions[2].endswith("for example /dev/sdb1 (empty: none): ")
+    assert "each node uses a separate local database" in capsys.readouterr().err
     _, text = dialog(cib, ["/var/db/data", "192.0.2.30", "/dev/sdc", "xfs", "y"], "postgresql")
     assert all(f'value="{value}"' in text for value in ("/dev/sdc", "xfs"))
-    assert "of its own" not in capsys.readouterr().err
+    assert "separate local database" not in capsys.readouterr().err
 
 
 DEBIAN = {
@@ -400,6 +410,6 @@ def test_kdump_comes_before_all_that_fenced_a_node_so_far(before: str, n1: str, 
 
 def test_kdump_is_refused_where_nothing_would_follow_it() -> None:
     copy = with_devices(DEVICES[2])
-    with pytest.raises(WizardError, match="no device fences n1 where the first level fails"):
+    with pytest.raises(WizardError, match="no fence device can fence n1 if the first level fails"):
         apply_wizard(copy, fill(load("kdump"), {}))
     assert copy.find("kdump") is None
