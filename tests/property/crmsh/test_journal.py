@@ -1,4 +1,4 @@
-"""What is read off the journal of a working copy is what a look at all of it finds."""
+"""Results derived from a working copy's journal equal those of a full scan of the document."""
 
 from contextlib import suppress
 from random import Random
@@ -61,7 +61,7 @@ def seeds():
     return range(first, first + SESSIONS)
 
 
-def test_the_index_and_the_changes_are_those_of_the_whole_document():
+def test_incremental_index_and_changes_match_a_full_scan():
     for seed in seeds():
         for copy in played(seed):
             assert compare_by_journal(copy.base, copy.document) == compare(copy.base, copy.cib), seed
@@ -71,7 +71,7 @@ def test_the_index_and_the_changes_are_those_of_the_whole_document():
                 assert copy.index.is_used(name) == (name in ids), seed
 
 
-def test_each_step_is_taken_back_and_taken_again():
+def test_each_step_can_be_undone_and_redone():
     for seed in seeds():
         texts = [WorkingCopy.from_bytes(TWO_NODES.encode()).text]
         for copy in played(seed):
@@ -85,7 +85,7 @@ def test_each_step_is_taken_back_and_taken_again():
         assert copy.names() == [object_id(each) for name in copy.names() for each in copy.find_all(name)], seed
 
 
-def test_what_follows_a_new_object_is_found_around_it(monkeypatch):
+def test_local_search_finds_all_references_to_update_for_a_new_object(monkeypatch):
     def outcomes(seed):
         return [(copy.text, sorted(copy.notices)) for copy in played(seed)]
 
@@ -97,7 +97,7 @@ def test_what_follows_a_new_object_is_found_around_it(monkeypatch):
 
 
 @pytest.mark.parametrize("situation", SITUATIONS)
-def test_a_resource_is_seen_alike_without_the_histories_of_others(situation):
+def test_resource_status_does_not_depend_on_other_resources_histories(situation):
     def seen(status, name):
         parts = [part for view in find_views(status.resources, name) for part in view.primitives()]
         return [(part.role, part.managed, part.maintenance, [node.name for node in part.nodes]) for part in parts]

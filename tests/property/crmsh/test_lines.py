@@ -1,4 +1,4 @@
-"""Whatever somebody types, the shell answers with a sentence: never a traceback, never an error of its own."""
+"""No input line causes a traceback or an internal error in the shell."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.slow
 @pytest.mark.timeout(7200 if FULL else 600)
-def test_no_line_ends_in_an_error_of_the_shell_itself(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_input_line_causes_an_internal_error(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lines = Lines(SEED)
     past: list[str] = []
 

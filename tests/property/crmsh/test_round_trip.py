@@ -1,4 +1,4 @@
-"""What `configure show` and `save` print of any configuration loads back to the same configuration."""
+"""The output of `configure show` and `save` loads back to the same configuration."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def all_of(data: str) -> list[Meaning]:
 
 
 @pytest.mark.timeout(3600 if FULL else 300)
-def test_what_is_shown_loads_back_to_the_same_configuration(tmp_path: Path) -> None:
+def test_show_output_loads_back_to_the_same_configuration(tmp_path: Path) -> None:
     cib, text = tmp_path / "cib.xml", tmp_path / "text"
     for seed in SEEDS:
         document = generate(seed).decode()
@@ -121,7 +121,7 @@ def said(cib: Element) -> str:
 
 
 @pytest.mark.timeout(3600 if FULL else 300)
-def test_a_text_that_takes_the_place_of_what_it_was_printed_from_changes_nothing() -> None:
+def test_replacing_a_configuration_with_its_own_text_changes_nothing() -> None:
     for number, data in enumerate(random_documents()):
         for saved in (True, False):
             copy = WorkingCopy.from_bytes(data)
@@ -132,7 +132,7 @@ def test_a_text_that_takes_the_place_of_what_it_was_printed_from_changes_nothing
             assert said(copy.cib) == before, f"document {number}, saved: {saved}\n{text}"
 
 
-def test_a_saved_text_gives_an_empty_cluster_the_same_order() -> None:
+def test_loading_a_saved_text_into_an_empty_cluster_preserves_order() -> None:
     for seed in SEEDS:
         copy = WorkingCopy.from_bytes(generate(seed))
         entries = parse_text(text_of(copy, as_loaded(copy.objects()), obscure=()), "the text")

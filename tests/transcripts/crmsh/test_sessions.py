@@ -1,7 +1,7 @@
-"""Runs the sessions of this folder: commands above the line, what the shell prints below it.
+"""Replays the shell sessions in this folder. Each file has commands, a separator line and the expected output.
 
-A session starts from the two-node CIB of the unit tests. Standard error stands in the transcript with `! ` in front.
-With REWRITE_TRANSCRIPTS=1 in the environment the transcripts are written anew: read the difference before you keep it.
+A session starts from the two-node CIB of the unit tests. Lines on standard error are prefixed with `! `. Set
+REWRITE_TRANSCRIPTS=1 to regenerate the transcripts, and review the diff before committing it.
 """
 
 from __future__ import annotations
@@ -49,9 +49,7 @@ class Marked(io.StringIO):
 
 
 @pytest.mark.parametrize("name", sorted(path.name for path in FOLDER.glob("*.txt")))
-def test_the_session_prints_what_its_transcript_says(
-    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_session_output_matches_its_transcript(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     source = FOLDER / name
     head, _, expected = source.read_text().partition(LINE)

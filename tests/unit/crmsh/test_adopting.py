@@ -1,4 +1,4 @@
-"""What is made of the files of Corosync and Pacemaker, and what is refused."""
+"""Tests for adopting a Corosync and Pacemaker cluster: file conversion and preflight checks."""
 
 import re
 from pathlib import Path
@@ -99,7 +99,7 @@ def test_ha_cf_has_every_node_on_every_link():
         ("totem {\n}\n", "there is no nodelist"),
     ],
 )
-def test_a_file_that_is_no_corosync_conf_is_refused_at_its_place(changed, told):
+def test_invalid_corosync_conf_is_rejected_with_the_error_location(changed, told):
     with pytest.raises(Failure, match=told.replace("(", r"\(")):
         read_corosync_conf(changed, "corosync.conf")
 
@@ -115,7 +115,7 @@ WITHOUT_NODES = "totem {\n    cluster_name: shop\n}\n"
 
 @pytest.mark.parametrize("conf", [WITHOUT_IDS, WITHOUT_NODES], ids=["ids", "nodes"])
 @pytest.mark.parametrize("keys", ["", "totem.pg.mrp.srp."], ids=["3", "2"])
-def test_what_the_file_leaves_to_corosync_is_asked_of_it(conf, keys):
+def test_values_missing_from_the_file_are_read_from_running_corosync(conf, keys):
     asked = read_corosync_conf(conf, "corosync.conf", lambda: RUNTIME.format(keys))
     whole = read_corosync_conf(CONF, "corosync.conf", lambda: pytest.fail("the file says all"))
     names = {"1": "a", "2": "b"}
@@ -124,17 +124,17 @@ def test_what_the_file_leaves_to_corosync_is_asked_of_it(conf, keys):
 
 
 @pytest.mark.parametrize("conf", [WITHOUT_IDS, WITHOUT_NODES], ids=["ids", "nodes"])
-def test_a_node_that_corosync_has_not_met_is_not_left_behind(conf):
+def test_node_unknown_to_running_corosync_is_not_silently_dropped(conf):
     asked = read_corosync_conf(conf, "corosync.conf", lambda: RUNTIME.format("").splitlines()[0])
     (found,) = objections(asked, theirs().section("configuration"), "a", None)
     assert "cannot determine the address of b" in found.text
 
 
-def test_every_node_makes_the_same_key_and_another_cluster_another_one():
+def test_derived_key_is_equal_across_nodes_and_differs_between_clusters():
     assert our_authkeys(b"k" * 256, "shop") == our_authkeys(b"k" * 256, "shop") != our_authkeys(b"k" * 256, "bank")
 
 
-def test_the_configuration_begins_in_maintenance_with_what_agents_have_noted():
+def test_adopted_cib_starts_in_maintenance_and_keeps_agent_attributes():
     ours = our_cib(theirs())
     assert [report for report in verify_cib(ours) if report.code.startswith("schema.")] == []
     marks = {node.uname: from_text(node.attributes[OTHER_MANAGER]) for node in nodes(Document.from_bytes(ours))}
@@ -168,13 +168,13 @@ def test_the_configuration_begins_in_maintenance_with_what_agents_have_noted():
         ),
     ],
 )
-def test_what_lives_on_corosync_is_refused_with_the_reason(resource, told):
+def test_resources_that_require_corosync_are_rejected_with_a_reason(resource, told):
     configuration = theirs(resource).section("configuration")
     (found,) = objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", None)
     assert told in found.text
 
 
-def test_a_quorum_device_sbd_and_a_machine_of_another_name_are_refused():
+def test_quorum_device_sbd_and_host_name_mismatch_are_rejected():
     conf = read_corosync_conf(
         CONF.removesuffix("}\n") + "    device {\n        model: net\n    }\n}\n", "corosync.conf"
     )
@@ -183,7 +183,7 @@ def test_a_quorum_device_sbd_and_a_machine_of_another_name_are_refused():
         assert subject in finding.text
 
 
-def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkeypatch):
+def test_failed_adoption_leaves_pacemaker_running(tmp_path, monkeypatch):
     """Not in maintenance, in which nobody would look after the services; and the next node may be the first."""
     done = []
     for name in ("set_option", "delete_option", "wait_until_idle", "stop", "start", "unmark"):
@@ -222,7 +222,7 @@ def test_booth_is_not_refused():
     assert list(objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", None)) == []
 
 
-def test_names_of_hosts_become_the_addresses_that_are_no_loopback():
+def test_host_names_resolve_to_non_loopback_addresses():
     conf = read_corosync_conf(CONF.replace("10.0.0.1", "a").replace("10.0.0.2", "b"), "corosync.conf")
     hosts = {"a": ("127.0.1.1", "10.0.0.1"), "b": ("10.0.0.2",)}
     assert "ucast eth0 10.0.0.2\n" in our_ha_cf(conf, {}, "a", LINKS, lambda name: hosts.get(name, (name,)))
@@ -231,14 +231,14 @@ def test_names_of_hosts_become_the_addresses_that_are_no_loopback():
         our_ha_cf(conf, {}, "a", LINKS, lambda name: hosts.get(name, (name,)))
 
 
-def test_other_ways_to_count_votes_are_known():
+def test_alternative_quorum_options_are_recognised():
     conf = CONF.replace("nodeid: 2", "nodeid: 2\nquorum_votes: 2").replace(
         "provider:", "auto_tie_breaker: 1\nprovider:"
     )
     assert read_corosync_conf(conf, "corosync.conf").of_votes == ("auto_tie_breaker", "quorum_votes")
 
 
-def test_secrets_come_as_pacemaker_reads_them_and_go_back_signed(tmp_path, monkeypatch):
+def test_secrets_are_read_as_pacemaker_does_and_signed_on_rollback(tmp_path, monkeypatch):
     monkeypatch.setattr(cib_secrets, "PACEMAKER_SECRETS", tmp_path / "theirs")
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     cib_secrets.write_pacemaker_secrets({"db/password": b"abc"})
@@ -254,7 +254,7 @@ def test_secrets_come_as_pacemaker_reads_them_and_go_back_signed(tmp_path, monke
     assert "cannot run db, because the secret parameter key is missing" in told
 
 
-def test_a_ticket_is_brought_again_only_where_it_has_changed():
+def test_ticket_is_transferred_again_only_if_changed():
     old, new = theirs(), theirs()
 
     def switch(document, name, granted):
@@ -289,7 +289,7 @@ def unit_files(tmp_path, monkeypatch):
 WEB = '<primitive id="web" class="systemd" type="web"/><primitive id="old" class="lsb" type="old"/>'
 
 
-def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files):
+def test_pacemaker_unit_overrides_are_carried_over_or_reported(unit_files):
     for name, text in {
         "pacemaker.service.d/sap.conf": (
             "[Unit]\nDescription=x\n# After=no.service\nAfter=sap.service web.service \\\n corosync.service\n"
@@ -313,7 +313,7 @@ def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files
         assert setting in notice
 
 
-def test_units_go_back_without_an_order_that_their_manager_does_not_know(unit_files):
+def test_unit_rollback_uses_only_commands_that_the_service_manager_supports(unit_files):
     for unit in ("web.service", "old.service"):
         drop_in.provide(unit)
     systemd_settings.release_resource_units(to_pacemaker=theirs(WEB))
@@ -323,7 +323,7 @@ def test_units_go_back_without_an_order_that_their_manager_does_not_know(unit_fi
     assert drop_in.units() == []
 
 
-def test_a_trial_needs_no_cluster_until_it_reads():
+def test_dry_run_needs_no_cluster_until_it_reads():
     class NoCluster:
         name, live = "live", True
 
@@ -345,7 +345,7 @@ def links_of(conf, **resolve):
     return [(link.device, link.address) for link in parse_ha_cf(text.encode(), Path("ha.cf"), "a").config.links]
 
 
-def test_rings_of_ipv6_become_links():
+def test_ipv6_rings_become_links():
     conf = CONF.replace("10.0.0.", "FD00:0::").replace("10.1.0.1", "fe80::1%eth1").replace("10.1.0.2", "fe80::2%ens3")
     assert links_of(conf) == [("eth0", "fd00::1"), ("eth1", "fe80::1"), ("eth0", "fd00::2"), ("eth1", "fe80::2")]
     with pytest.raises(Failure, match=r"has '10\.0\.0\.2' for b: expected an IPv6 address"):
@@ -353,7 +353,7 @@ def test_rings_of_ipv6_become_links():
 
 
 @pytest.mark.parametrize(("setting", "address"), [("", "10.0.0.2"), ("ip_version: ipv6", "fd00::2")])
-def test_of_names_with_both_families_ipv4_is_taken_unless_corosync_must_not(setting, address):
+def test_dual_stack_names_use_ipv4_unless_corosync_conf_excludes_it(setting, address):
     conf = CONF.replace("10.0.0.1", "a").replace("10.0.0.2", "b").replace("transport: knet", setting)
     hosts = {"a": ("10.0.0.1", "fd00::1"), "b": ("10.0.0.2", "fd00::2")}
     assert links_of(conf, resolve=lambda name: hosts.get(name, (name,)))[2] == ("eth0", address)

@@ -1,4 +1,4 @@
-"""`alert test` of a kind that the cluster would not tell says what leaves it out."""
+"""`alert test` explains why an alert would not receive a type of event."""
 
 from pathlib import Path
 
@@ -18,7 +18,7 @@ from tests.unit.crmsh.test_constraints_follow import CLUSTER, configure
         ("meta services=true", "service", ""),
     ],
 )
-def test_what_leaves_a_kind_out_is_named(tmp_path: Path, configured: str, kind: str, why: str) -> None:
+def test_setting_that_excludes_an_event_type_is_reported(tmp_path: Path, configured: str, kind: str, why: str) -> None:
     cib = tmp_path / "cib.xml"
     cib.write_text(CLUSTER)
     configure(cib, f"alert log /bin/true {configured}")

@@ -1,4 +1,4 @@
-"""What `configure assist` makes."""
+"""Tests for `configure assist`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def cib(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_template_takes_what_primitives_have_in_common(cib: Path) -> None:
+def test_template_extracts_the_common_settings_of_primitives(cib: Path) -> None:
     lines = [f"primitive {name} apache {WEB.format(name)}" for name in ("a", "b")]
     ran = run(cib, "configure", *lines, "assist template a b", "show")
     assert ran.out == (
@@ -32,13 +32,13 @@ def test_a_template_takes_what_primitives_have_in_common(cib: Path) -> None:
     assert "template created: template-apache-1" in ran.err
 
 
-def test_nothing_that_runs_notices_its_template(cib: Path) -> None:
+def test_extracting_a_template_does_not_affect_running_resources(cib: Path) -> None:
     cib.write_text(TWO_NODES)
     before = plan_of(TWO_NODES.encode())
     assert plan_of(run(cib, "configure assist template web db").cib.encode()) == before
 
 
-def test_a_template_is_for_one_agent_and_for_primitives_without_one(cib: Path) -> None:
+def test_template_requires_one_agent_and_primitives_without_a_template(cib: Path) -> None:
     lines = ("primitive a Dummy", "primitive b apache", "primitive c Dummy", "group g c", "assist template c")
     said = run(cib, "configure", *lines, *(f"assist template {words}" for words in ("a b", "c a", "g", "x"))).err
     assert "same agent, but they use Dummy, apache" in said
@@ -47,7 +47,7 @@ def test_a_template_is_for_one_agent_and_for_primitives_without_one(cib: Path) -
     assert "there is no primitive 'x'" in said
 
 
-def test_a_weak_bond_is_a_colocation_with_something_that_does_nothing(cib: Path) -> None:
+def test_weak_bond_is_a_colocation_with_a_dummy_resource(cib: Path) -> None:
     ran = run(
         cib, "configure", "primitive a Dummy", "primitive b Dummy", "assist weak-bond a b", "show place-constraint-1"
     )

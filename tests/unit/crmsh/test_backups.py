@@ -1,4 +1,4 @@
-"""What a backup holds, what is refused, and what a restore makes of it on one machine."""
+"""Tests for backup contents, archive validation and restoring a single node."""
 
 import gzip
 import io
@@ -117,7 +117,7 @@ def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return done
 
 
-def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_path: Path, no_systemd) -> None:
+def test_restore_recreates_exactly_the_files_that_the_cluster_needs(old: Path, tmp_path: Path, no_systemd) -> None:
     compatibility_units.place(old)
     saved = from_bytes(to_bytes(creation.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert saved.origin.tickets == ("site",)
@@ -156,7 +156,7 @@ def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: 
     assert (files_of(old), sorted(old.rglob("*"))) == before
 
 
-def test_a_restored_cluster_starts_nothing_and_fences_nobody_whatever_its_configuration_says() -> None:
+def test_restored_cluster_never_starts_resources_or_fences_nodes() -> None:
     def plan(cib: bytes) -> str:
         one = f'<node_state id="1" uname="{HERE}" in_ccm="true" crmd="online" join="member" expected="member"/>'
         head = Document.from_bytes(cib).to_disk_bytes().replace(b"<cib ", b'<cib have-quorum="1" dc-uuid="1" ')
@@ -169,7 +169,7 @@ def test_a_restored_cluster_starts_nothing_and_fences_nobody_whatever_its_config
     assert Document.from_bytes(restored).version.admin_epoch == 1
 
 
-def test_links_follow_new_addresses_and_other_names_of_interfaces() -> None:
+def test_links_are_updated_for_new_addresses_and_interface_names() -> None:
     there = machine("n2", Interface("ens3", "10.0.1.2", 24, 1500))
     assert "no such interface" in plan_restore(SMALL, there, {}, "file").findings[0].text
     node = plan_restore(SMALL, there, {"10.0.0.1": "10.0.1.1", "10.0.0.2": "10.0.1.2"}, "file")
@@ -184,7 +184,7 @@ def test_links_follow_new_addresses_and_other_names_of_interfaces() -> None:
         plan_restore(SMALL, machine(), {"10.0.0.7": "10.0.0.1"}, "file")
 
 
-def test_a_file_that_named_the_other_node_alone_serves_both() -> None:
+def test_ha_cf_that_lists_only_the_peer_works_on_both_nodes() -> None:
     saved = with_ha_cf(f"ucast eth0 10.0.0.2\nnode {HERE} n2\n")
     node = plan_restore(saved, machine("n2", replace(ETH0, address="10.0.0.2")), {}, "file")
     assert [link.address for link in node.config.links] == ["10.0.0.2", "10.0.0.1"]
@@ -206,7 +206,7 @@ def test_a_file_that_named_the_other_node_alone_serves_both() -> None:
         ),
     ],
 )
-def test_a_backup_that_makes_no_node_of_this_machine_is_refused(backup: Backup, name: str, text: str) -> None:
+def test_backup_unusable_on_this_machine_is_rejected(backup: Backup, name: str, text: str) -> None:
     with pytest.raises(Failure, match=text):
         plan_restore(backup, machine(name), {}, "file")
 
@@ -243,12 +243,12 @@ def repacked(change: dict[str, bytes | None], kind: bytes = tarfile.REGTYPE) -> 
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_what_is_no_whole_backup_is_refused(data: bytes, text: str) -> None:
+def test_invalid_or_incomplete_archive_is_rejected(data: bytes, text: str) -> None:
     with pytest.raises(Failure, match=text):
         from_bytes(data, "file")
 
 
-def test_no_changed_byte_goes_unnoticed() -> None:
+def test_every_corrupted_byte_is_detected() -> None:
     data = to_bytes(SMALL)
     for place in range(len(data)):
         try:
@@ -258,7 +258,7 @@ def test_no_changed_byte_goes_unnoticed() -> None:
         assert read == SMALL  # gzip's head has a time and a system's name
 
 
-def test_what_is_too_large_is_neither_written_nor_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_oversized_backup_is_neither_written_nor_read(monkeypatch: pytest.MonkeyPatch) -> None:
     large = replace(SMALL, files=(*SMALL.files, SavedFile("config", "large", bytes(2 << 20), 0o600)))
     data = to_bytes(large)
     monkeypatch.setattr(archive, "BYTES_MAX", 1 << 20)
@@ -297,7 +297,7 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
     return entered
 
 
-def test_a_stopped_node_is_saved_for_its_owner_alone_and_over_nothing_but_a_backup(crm, old: Path, tmp_path) -> None:
+def test_backup_of_a_stopped_node_is_private_and_overwrites_only_backups(crm, old: Path, tmp_path) -> None:
     file, before = tmp_path / "cluster.tar.gz", files_of(old)
     assert "/usr/local/lib/pager\n" in crm(f"cluster backup {file} --dry-run")[1]
     assert not file.exists()
@@ -313,7 +313,7 @@ def test_a_stopped_node_is_saved_for_its_owner_alone_and_over_nothing_but_a_back
     assert files_of(old) == before
 
 
-def test_a_backup_without_a_secret_is_not_made(crm, old: Path, tmp_path: Path) -> None:
+def test_backup_fails_if_a_secret_is_missing(crm, old: Path, tmp_path: Path) -> None:
     (old / "var/lib/pacekeeper/secrets/own/password").unlink()
     done, said = crm(f"cluster backup {tmp_path}/file")
     assert (done, "no value for the secret parameter password of own" in said, (tmp_path / "file").exists()) == (
@@ -324,7 +324,9 @@ def test_a_backup_without_a_secret_is_not_made(crm, old: Path, tmp_path: Path) -
 
 
 @pytest.mark.parametrize("force", ["-y", "-F"])
-def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_path, monkeypatch, force) -> None:
+def test_restore_is_refused_while_a_node_of_the_same_name_is_running(
+    crm, old: Path, tmp_path, monkeypatch, force
+) -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as free:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
@@ -362,12 +364,12 @@ def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_p
         ("restore /nonexistent", "cannot read /nonexistent"),
     ],
 )
-def test_wrong_words_are_named(crm, line: str, text: str) -> None:
+def test_invalid_arguments_are_reported(crm, line: str, text: str) -> None:
     done, said = crm(f"cluster {line}")
     assert (done, text in said) == (False, True), said
 
 
-def test_a_cluster_of_ipv6_is_restored_in_another_network() -> None:
+def test_ipv6_cluster_is_restored_in_another_network() -> None:
     text = f"ucast6 eth0 fd00::2\nnode {HERE} n2\n".encode()
     origin = replace(SMALL.origin, interfaces=(Interface("eth0", "fd00::1", 64, 1500),))
     backup = replace(SMALL, origin=origin, files=(replace(SMALL.files[0], content=text), SMALL.files[1]))
@@ -379,7 +381,7 @@ def test_a_cluster_of_ipv6_is_restored_in_another_network() -> None:
     assert finding.text.endswith("link on eth0, but this machine has no such interface with an IPv6 address")
 
 
-def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, tmp_path: Path, no_systemd) -> None:
+def test_corosync_files_are_restored_with_current_addresses(old: Path, tmp_path: Path, no_systemd) -> None:
     conf = with_node(new_conf("shop", HERE, ["10.0.0.1"]), "n2", {0: "10.0.0.2"})
     of_ring = {
         "etc/ha.d/ha.cf": b"engine corosync\n",
@@ -413,7 +415,7 @@ def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, 
     assert back == ON_THE_MACHINE | of_ring
 
 
-def test_what_came_over_from_keepalived_comes_back_with_its_scripts(old: Path) -> None:
+def test_scripts_imported_from_keepalived_are_restored(old: Path) -> None:
     text = """
         vrrp_script alive { script "/bin/sh /opt/alive.sh /var/log/alive" }
         vrrp_instance web.1 {

@@ -1,4 +1,4 @@
-"""Tools of Pacemaker whose work the shell does: `cibsecret`, `crm_report`; and what others ask `pacemakerd`."""
+"""Tests for the Pacemaker-compatible wrappers `cibsecret`, `crm_report` and `pacemakerd`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_cibsecret_moves_a_value_with_the_exit_codes_that_scripts_know(cib: Path, capsys: Captured) -> None:
+def test_cibsecret_moves_a_value_with_compatible_exit_codes(cib: Path, capsys: Captured) -> None:
     assert cibsecret.main(["get", "vip", "ip"]) == exit_codes.CONFIG
     assert cibsecret.main(["set", "vip", "ip", "other"]) == exit_codes.CONFIG, "the CIB's value would be lost"
     assert cibsecret.main(["stash", "vip", "ip"]) == exit_codes.OK
@@ -41,7 +41,7 @@ def test_cibsecret_moves_a_value_with_the_exit_codes_that_scripts_know(cib: Path
     assert cibsecret.main(["burn", "vip", "ip"]) == exit_codes.USAGE
 
 
-def test_cibsecret_leaves_the_cib_alone_where_it_is_told_to(cib: Path, capsys: Captured) -> None:
+def test_cibsecret_leaves_the_cib_unchanged_on_request(cib: Path, capsys: Captured) -> None:
     before = cib.read_text()
     assert cibsecret.main(["-C", "set", "db", "passwd", "geheim"]) == exit_codes.OK
     assert cibsecret.main(["-C", "get", "db", "passwd"]) == exit_codes.OK
@@ -63,7 +63,7 @@ def test_crm_report_makes_the_report_that_sosreport_asks_for(
     assert crm_report.main(["one", "two"]) == exit_codes.USAGE
 
 
-def test_pacemakerd_says_what_agents_compare_and_starts_nothing(capsys: Captured) -> None:
+def test_pacemakerd_answers_agent_queries_and_starts_nothing(capsys: Captured) -> None:
     assert pacemakerd.main(["-$"]) == exit_codes.OK
     assert capsys.readouterr().out.startswith("Pacemaker 3.")
     assert pacemakerd.main(["--features"]) == exit_codes.OK

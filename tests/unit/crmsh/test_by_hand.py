@@ -1,4 +1,4 @@
-"""Agents run past the cluster: crm_resource --validate and --force-…, and the shell's commands for the same."""
+"""Tests for running agents outside cluster control with `crm_resource --validate`, `--force-*` and the shell."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_a_resource_is_started_watched_and_stopped_past_the_cluster(
+def test_resource_is_started_monitored_and_stopped_outside_the_cluster(
     cib: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     codes = [main([f"--force-{step}", "-r", "db"]) for step in ("check", "start", "check", "stop", "check")]
@@ -67,7 +67,7 @@ def test_a_resource_is_started_watched_and_stopped_past_the_cluster(
     assert "crm_resource: Error performing operation: Not running" in said.err
 
 
-def test_what_the_cluster_runs_elsewhere_is_not_started_here_unless_forced(
+def test_starting_a_resource_that_is_active_elsewhere_requires_force(
     cib: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["--force-start", "-r", "web"]) == 107
@@ -95,26 +95,26 @@ def test_parameters_are_checked_by_the_agent(cib: Path, capsys: pytest.CaptureFi
         (["--force-promote", "-r", "db", "-T", "200ms"], 1, "Error occurred"),
     ],
 )
-def test_what_can_not_be_run_is_refused_with_the_reason(
+def test_invalid_manual_action_is_rejected_with_a_reason(
     cib: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], code: int, said: str
 ) -> None:
     assert main(arguments) == code
     assert said in capsys.readouterr().err
 
 
-def test_without_a_node_nothing_says_what_an_agent_gets(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_agent_parameters_cannot_be_evaluated_without_a_node(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     cib.write_text(re.sub("<nodes>.*</nodes>", "<nodes/>", re.sub("(?s)<status>.*</status>", "", cib.read_text())))
     assert main(["--validate", "-r", "db"]) == 105
     assert "the configuration has no node" in capsys.readouterr().err
 
 
-def test_an_action_by_hand_waits_for_maintenance(cib: Path) -> None:
+def test_manual_action_requires_maintenance_mode(cib: Path) -> None:
     assert "'db' is not in maintenance" in run(cib, "maintenance action db start").err
     ran = run(cib, "maintenance on db", "maintenance action db start", "maintenance action db monitor")
     assert ran.out.count("returned 0 (ok)") == 2
 
 
-def test_the_timeouts_in_force_are_told_with_their_origin(cib: Path) -> None:
+def test_effective_timeouts_are_shown_with_their_source(cib: Path) -> None:
     ran = run(cib, "configure", "op_defaults timeout=45s", "operations vip")
     assert ran.out.splitlines()[:3] == [
         "vip:",

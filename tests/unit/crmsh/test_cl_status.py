@@ -1,4 +1,4 @@
-"""cl_status answers as Heartbeat 3.0.6 did: its words, and its exit codes."""
+"""`cl_status` has the same output and exit codes as in Heartbeat 3.0.6."""
 
 from __future__ import annotations
 
@@ -60,14 +60,14 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         ("nosuch", "", 11),
     ],
 )
-def test_words_and_exit_codes(
+def test_output_and_exit_codes(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, line: str, said: str, code: int
 ) -> None:
     monkeypatch.setattr(cl_status, "ask_heartbeat", lambda _refused: STATUS)
     assert (cl_status.main(line.split()), capsys.readouterr().out) == (code, said)
 
 
-def test_where_heartbeat_does_not_run(capsys: pytest.CaptureFixture[str]) -> None:
+def test_stopped_heartbeat_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
     assert cl_status.main(["hbstatus"]) == 1
     assert capsys.readouterr().out == "Heartbeat is stopped on this machine.\n"
     assert cl_status.main(["listnodes"]) == 1

@@ -1,4 +1,4 @@
-"""`crm_attribute --list-options=cluster`: what front ends learn about the options of a cluster."""
+"""Tests for `crm_attribute --list-options=cluster`, which describes cluster options to front ends."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ def test_every_setting_is_described_once() -> None:
 
 
 @pytest.mark.parametrize("setting", SETTINGS, ids=lambda setting: setting.name)
-def test_defaults_and_words_are_values_that_the_setting_accepts(setting: Setting) -> None:
+def test_listed_defaults_and_choices_are_valid_values(setting: Setting) -> None:
     values = [*setting.words, *setting.old_words, *([setting.default] if setting.default else [])]
     assert [problem(setting, value) for value in values] == [""] * len(values)
 
 
-def test_programs_read_the_options_as_meta_data(capsys: Captured) -> None:
+def test_options_are_available_as_xml_metadata(capsys: Captured) -> None:
     assert crm_attribute.main(["--list-options=cluster", "--all", "--output-as=xml"]) == 0
     agent = children(parse_xml(capsys.readouterr().out.encode()))[0]
     assert agent.get("name") == "cluster-options"
@@ -43,7 +43,7 @@ def test_programs_read_the_options_as_meta_data(capsys: Captured) -> None:
     assert types <= {*of_pacemaker.split(), "version"}
 
 
-def test_people_see_first_what_they_need(capsys: Captured) -> None:
+def test_text_output_omits_legacy_option_names_by_default(capsys: Captured) -> None:
     assert crm_attribute.main(["--list-options=cluster"]) == 0
     short = capsys.readouterr().out
     assert '* Possible values: "stop" (default), "freeze"' in short

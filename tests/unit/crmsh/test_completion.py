@@ -1,4 +1,4 @@
-"""What Tab offers."""
+"""Tests for tab completion in the shell."""
 
 from __future__ import annotations
 
@@ -76,9 +76,7 @@ def offered(session: ShellSession, line: str) -> list[str]:
         ("nonsense ", []),
     ],
 )
-def test_what_can_stand_at_the_end_of_the_line_is_offered(
-    session: ShellSession, line: str, expected: list[str]
-) -> None:
+def test_valid_next_words_are_offered(session: ShellSession, line: str, expected: list[str]) -> None:
     assert sorted(offered(session, line)) == sorted(expected)
 
 
@@ -86,12 +84,12 @@ def test_parameters_that_an_agent_requires_come_first(session: ShellSession) -> 
     assert offered(session, "configure primitive p Filesystem params ")[:3] == ["device=", "directory=", "fstype="]
 
 
-def test_an_open_quotation_and_an_empty_line_are_no_trouble(session: ShellSession) -> None:
+def test_unclosed_quote_and_empty_line_are_handled(session: ShellSession) -> None:
     assert offered(session, 'configure primitive p Dummy params fake="x') == []
     assert "configure" in offered(session, "")
 
 
-def test_a_thousand_resources_are_completed_at_once(tmp_path: Path) -> None:
+def test_completion_scales_to_a_thousand_resources(tmp_path: Path) -> None:
     many = "".join(f'<primitive id="r{n}" class="lsb" type="x"/>' for n in range(1000))
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES.replace('<primitive id="db"', f'{many}<primitive id="db"'))

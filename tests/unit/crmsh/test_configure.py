@@ -1,4 +1,4 @@
-"""The configure level on a file: what is stored, what is refused, what is said."""
+"""Tests for the `configure` level on a CIB file: stored changes, rejected input and messages."""
 
 from __future__ import annotations
 
@@ -35,24 +35,24 @@ def test_several_lines_are_committed_as_one_epoch(cib: Path) -> None:
     assert 'num_updates="0"' in ran.cib
 
 
-def test_one_command_commits_by_itself(cib: Path) -> None:
+def test_single_command_commits_automatically(cib: Path) -> None:
     assert "priority" in run(cib, "configure primitive a Dummy meta priority=3").cib
 
 
-def test_a_wrong_line_is_told_with_its_number_and_the_others_are_kept(cib: Path) -> None:
+def test_invalid_line_is_reported_by_number_and_other_lines_are_kept(cib: Path) -> None:
     ran = run(cib, "configure", "primitive a Dummy", "primitive b", "commit")
     assert ran.failed
     assert "ERROR: 3: syntax in primitive: the line ends early" in ran.err
     assert 'id="a"' in ran.cib
 
 
-def test_messages_never_get_into_the_answer(cib: Path) -> None:
+def test_diagnostics_never_go_to_standard_output(cib: Path) -> None:
     ran = run(cib, "configure", "ms m db", "show m")
     assert ran.out == "clone m db \\\n\tmeta promotable=true\n"
     assert "INFO: ms m was converted to its current equivalent" in ran.err
 
 
-def test_a_new_error_refuses_the_commit_once_and_force_writes_it(cib: Path) -> None:
+def test_new_error_blocks_the_commit_unless_forced(cib: Path) -> None:
     line = "property stonith-enabled=true"
     refused = run(cib, "configure", line, "commit")
     assert refused.failed
@@ -61,14 +61,14 @@ def test_a_new_error_refuses_the_commit_once_and_force_writes_it(cib: Path) -> N
     assert 'name="stonith-enabled" value="true"' in run(cib, "configure", line, "commit force").cib
 
 
-def test_a_document_that_the_schema_refuses_is_not_written_even_by_force(cib: Path) -> None:
+def test_schema_violation_is_not_written_even_with_force(cib: Path) -> None:
     ran = run(cib, "configure", "location l nosuch 10: alpha", "commit force")
     assert ran.failed
     assert "'nosuch'" in ran.err
     assert "nosuch" not in ran.cib
 
 
-def test_an_error_that_was_there_before_is_a_warning_and_does_not_refuse_a_change(tmp_path: Path) -> None:
+def test_existing_error_is_a_warning_and_does_not_block_a_change(tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     path.write_text(EMPTY.replace("<resources/>", '<resources><primitive id="x" class="lsb" type="x"/></resources>'))
     ran = run(path, "configure", "primitive a Dummy", "commit")
@@ -78,7 +78,7 @@ def test_an_error_that_was_there_before_is_a_warning_and_does_not_refuse_a_chang
     assert 'id="a"' in ran.cib
 
 
-def test_deleting_a_resource_takes_its_constraints_along_and_says_so(cib: Path) -> None:
+def test_deleting_a_resource_removes_and_reports_its_constraints(cib: Path) -> None:
     ran = run(cib, "configure", "delete db", "show")
     assert "rsc_location db-on-beta removed: it referred to db" in ran.err
     assert "rsc_order db-first removed: it referred to db" in ran.err
@@ -96,7 +96,7 @@ def test_deleting_a_group_keeps_its_members(cib: Path) -> None:
     assert "primitive web Dummy" in ran.out
 
 
-def test_renaming_changes_what_refers_to_the_object(cib: Path) -> None:
+def test_rename_updates_references(cib: Path) -> None:
     ran = run(cib, "configure", "rename db store", "show db-first db-on-beta")
     assert ran.out == "order db-first store site\nlocation db-on-beta store 100: beta\n"
 
@@ -112,16 +112,14 @@ def test_group_membership_is_changed_in_place(cib: Path) -> None:
     assert ran.out == "group site vip db web\ngroup site vip db\n"
 
 
-def test_one_value_is_changed_where_it_is(cib: Path) -> None:
+def test_single_value_is_changed_in_place(cib: Path) -> None:
     ran = run(cib, "configure", "set vip.monitor.timeout 45s", "set vip.ip 192.0.2.99", "show vip")
     assert "params ip=192.0.2.99" in ran.out
     assert "timeout=45s" in ran.out
     assert "has no 'nothing'" in run(cib, "configure set vip.nothing 1").err
 
 
-def test_after_an_update_objects_are_as_the_file_says_and_options_and_nodes_have_its_values(
-    cib: Path, tmp_path: Path
-) -> None:
+def test_load_update_replaces_objects_and_merges_options_and_nodes(cib: Path, tmp_path: Path) -> None:
     text = tmp_path / "load.crm"
     vip = "primitive vip IPaddr2 \\\n\tparams ip=192.0.2.11 \\\n\top monitor interval=19s\n"
     text.write_text(f"{vip}node beta utilization cpu=2\nproperty no-quorum-policy=stop\n")
@@ -133,7 +131,7 @@ def test_after_an_update_objects_are_as_the_file_says_and_options_and_nodes_have
     assert 'name="no-quorum-policy" value="stop"' in ran.cib
 
 
-def test_push_removes_what_the_file_lacks(cib: Path, tmp_path: Path) -> None:
+def test_load_push_removes_objects_missing_from_the_file(cib: Path, tmp_path: Path) -> None:
     text = tmp_path / "load.crm"
     text.write_text("primitive vip IPaddr2 ip=192.0.2.10\n")
     with text.open("a") as file:
@@ -142,7 +140,7 @@ def test_push_removes_what_the_file_lacks(cib: Path, tmp_path: Path) -> None:
     assert "db" not in run(cib, "configure show").out
 
 
-def test_a_file_with_a_wrong_line_changes_nothing_and_every_fault_is_named(cib: Path, tmp_path: Path) -> None:
+def test_invalid_file_changes_nothing_and_every_error_is_reported(cib: Path, tmp_path: Path) -> None:
     text = tmp_path / "load.crm"
     text.write_text("primitive a Dummy\nprimitive\norder o x\ncolocation c a b\n")
     ran = run(cib, f"configure load update {text}")
@@ -157,14 +155,14 @@ def test_saving_and_loading_gives_the_same_configuration(cib: Path, tmp_path: Pa
     assert run(cib, "configure show").out == before
 
 
-def test_a_change_keeps_the_letters_of_comments_and_values(cib: Path) -> None:
+def test_change_preserves_the_characters_of_comments_and_values(cib: Path) -> None:
     said = "Büro München: 5 € <!"
     cib.write_text(cib.read_text().replace("<constraints>", f"<!-- {said} --><constraints>"))
     assert f"<!-- {said} -->" in run(cib, "configure primitive p Dummy description=Büro").cib
     assert 'description="Büro"' in cib.read_text()
 
 
-def test_filter_lets_members_change_places(cib: Path) -> None:
+def test_filter_can_reorder_members(cib: Path) -> None:
     lines = ("group other db", 'filter \'sed -e "s/site vip web/site db web/" -e "s/other db/other vip/"\'')
     ran = run(cib, "configure", *lines, "show type:group")
     assert ran.out == "group other vip\ngroup site db web\n"
@@ -176,7 +174,7 @@ def test_show_of_an_unknown_id_suggests_a_known_one(cib: Path) -> None:
     assert "there is no object 'vipp'; did you mean 'vip'?" in ran.err
 
 
-def test_changes_of_others_survive_a_commit_and_a_conflict_is_named() -> None:
+def test_commit_keeps_concurrent_changes_and_reports_conflicts() -> None:
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
     copy.enter("primitive mine Dummy")
     others = parse_xml(TWO_NODES.replace('value="192.0.2.10"', 'value="192.0.2.11"'))
@@ -189,18 +187,18 @@ def test_changes_of_others_survive_a_commit_and_a_conflict_is_named() -> None:
         rebased(copy, others)
 
 
-def test_the_preview_says_what_would_be_done(cib: Path) -> None:
+def test_preview_lists_planned_actions(cib: Path) -> None:
     assert "will start db on alpha" in run(cib, "configure ptest").out
     assert "will stop vip on alpha" in run(cib, "configure", "property stop-all-resources=true", "ptest").out
 
 
-def test_unknown_commands_are_answered_with_the_nearest_one(cib: Path) -> None:
+def test_unknown_command_gets_a_suggestion(cib: Path) -> None:
     assert "configure.shwo: No such command; did you mean 'show'?" in run(cib, "configure shwo").err
     assert "start: No such command; it exists in resource, cluster: try 'resource start'" in run(cib, "start vip").err
     assert "configure.site: No such command; it is a top-level command" in run(cib, "configure", "site").err
 
 
-def test_xml_of_some_objects_leaves_the_others_alone(
+def test_xml_for_selected_objects_leaves_other_objects_unchanged(
     cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = run(cib, "configure show").out
@@ -220,7 +218,7 @@ def test_xml_of_some_objects_leaves_the_others_alone(
     assert run(cib, "configure show").out == "node alpha\nnode beta\nprimitive db Stateful\n", ran.err
 
 
-def test_what_is_taken_out_of_edited_xml_is_removed(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_objects_deleted_from_edited_xml_are_removed(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("EDITOR", "sed -i /rsc_location/d")
     ran = run(cib, "configure edit xml db-on-beta")
     assert not ran.failed, ran.err
@@ -228,7 +226,7 @@ def test_what_is_taken_out_of_edited_xml_is_removed(cib: Path, monkeypatch: pyte
     assert "db-first" in ran.cib
 
 
-def test_a_kind_of_object_can_be_shortened_where_a_person_types(cib: Path) -> None:
+def test_object_type_can_be_abbreviated_interactively(cib: Path) -> None:
     out, err = io.StringIO(), io.StringIO()
     session = ShellSession(FileBackend(str(cib)), display="plain", out_stream=out, err_stream=err, path=[LEVEL])
     assert run_line(session, "configure prop no-quorum-policy=freeze")
@@ -237,7 +235,7 @@ def test_a_kind_of_object_can_be_shortened_where_a_person_types(cib: Path) -> No
     assert "configure.prop: No such command" in run(cib, "configure prop no-quorum-policy=stop").err
 
 
-def test_a_command_of_the_resource_level_makes_no_primitive(cib: Path) -> None:
+def test_resource_level_command_does_not_create_a_primitive(cib: Path) -> None:
     ran = run(cib, "configure", "resource start vip", "resource x Dummy", "show x")
     assert "'resource start' is not available inside 'configure': run 'cd /' first" in ran.err
     assert '"resource" is accepted as "primitive"' in ran.err
@@ -245,11 +243,11 @@ def test_a_command_of_the_resource_level_makes_no_primitive(cib: Path) -> None:
     assert 'id="start"' not in ran.cib
 
 
-def test_unknown_commands_are_answered_with_the_nearest_one_of_their_level(cib: Path) -> None:
+def test_unknown_command_gets_a_suggestion_from_its_level(cib: Path) -> None:
     assert "rezource: No such command; did you mean 'resource'?" in run(cib, "rezource status").err
 
 
-def test_malformed_xml_is_told_with_line_and_column(tmp_path: Path) -> None:
+def test_malformed_xml_is_reported_with_line_and_column(tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     path.write_text("<cib>\n  <configuration>\n</cib>\n")
     ran = run(path, "configure show")
@@ -258,9 +256,7 @@ def test_malformed_xml_is_told_with_line_and_column(tmp_path: Path) -> None:
     assert "3:" in ran.err
 
 
-def test_edited_text_replaces_the_objects_and_a_fault_in_it_loses_nothing(
-    cib: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_edit_replaces_objects_and_an_invalid_edit_loses_nothing(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("EDITOR", "sed -i s/interval=10s/interval=33s/")
     assert "op monitor interval=33s timeout=20s" in run(cib, "configure edit vip", "configure show vip", force=True).out
     monkeypatch.setenv("EDITOR", "sed -i s/params/parms/")
@@ -270,7 +266,7 @@ def test_edited_text_replaces_the_objects_and_a_fault_in_it_loses_nothing(
     assert "op monitor interval=33s" in run(cib, "configure show vip").out
 
 
-def test_a_name_without_a_value_that_looks_like_a_keyword_is_told(cib: Path) -> None:
+def test_bare_name_that_resembles_a_keyword_is_reported(cib: Path) -> None:
     ran = run(cib, "configure primitive p Dummy params fake=1 opp monitor")
     assert "'monitor' cannot follow 'opp', which has no value: expected NAME=VALUE; did you mean 'op'?" in ran.err
     ran = run(cib, "configure primitive p Dummy params fake=1 opp")
@@ -278,7 +274,7 @@ def test_a_name_without_a_value_that_looks_like_a_keyword_is_told(cib: Path) -> 
     assert "INFO" not in run(cib, "configure primitive q Dummy params verbose").err
 
 
-def test_a_misspelt_option_is_taken_and_told(cib: Path) -> None:
+def test_misspelt_option_is_accepted_and_reported(cib: Path) -> None:
     ran = run(cib, "configure property stonith-enabld=true my-own=1", "configure rsc_defaults target-rol=Started")
     assert "unknown cluster option 'stonith-enabld'; did you mean 'stonith-enabled'?" in ran.err
     assert ran.err.count("stonith-enabld'; did you mean") == 1
@@ -300,12 +296,12 @@ def test_objects_are_shown_as_json_for_scripts(cib: Path) -> None:
     assert safe["operations"][0]["interval"] == "5"
 
 
-def test_the_form_of_an_answer_can_be_said_as_for_the_tools(cib: Path) -> None:
+def test_output_format_is_selected_as_in_the_tools(cib: Path) -> None:
     assert run(cib, "configure show --output-as=json db").out == run(cib, "configure show json db").out
     assert run(cib, "configure show --output-as=xml").out == run(cib, "configure show xml").out
 
 
-def test_a_simulation_tells_more_where_that_is_asked_for(cib: Path) -> None:
+def test_simulation_shows_details_on_request(cib: Path) -> None:
     ran = run(
         cib, "configure", "set vip.ip 192.0.2.99", "ptest nograph actions", "ptest scores utilization", "ptest vv x"
     )
@@ -316,21 +312,21 @@ def test_a_simulation_tells_more_where_that_is_asked_for(cib: Path) -> None:
     assert "ptest: unknown argument 'x': expected scores, utilization" in ran.err
 
 
-def test_values_of_secret_names_are_masked_wherever_objects_are_shown(cib: Path) -> None:
+def test_sensitive_values_are_masked_wherever_objects_are_shown(cib: Path) -> None:
     line = "primitive p Dummy params passwd=a1 api_key=b2 my_Secret=c3 fake=d4"
     ran = run(cib, "configure", line, "show p", "show json p")
     assert not any(value in ran.out for value in ("a1", "b2", "c3"))
     assert ran.out.count("d4") == 2
 
 
-def test_a_preference_says_which_values_are_masked(cib: Path) -> None:
+def test_preference_selects_the_masked_values(cib: Path) -> None:
     line = "primitive p Dummy params passwd=a1 fake=d4"
     ran = run(cib, "options obscure-pattern 'fake | x*'", "configure", line, "show p")
     assert "passwd=a1" in ran.out
     assert "d4" not in ran.out
 
 
-def test_what_show_printed_can_be_loaded_without_losing_secrets(cib: Path, tmp_path: Path) -> None:
+def test_loading_masked_show_output_preserves_secrets(cib: Path, tmp_path: Path) -> None:
     run(cib, "configure primitive p Dummy params passwd=geheim")
     text = tmp_path / "shown"
     text.write_text(run(cib, "configure show").out.replace("primitive web Dummy", "primitive web Dummy passwd=******"))
@@ -341,9 +337,7 @@ def test_what_show_printed_can_be_loaded_without_losing_secrets(cib: Path, tmp_p
         assert "passwd of web is set to ******" in ran.err
 
 
-def test_an_edited_text_that_can_not_be_taken_over_is_not_lost(
-    cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_rejected_edit_is_saved_to_a_file(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setenv("EDITOR", "sh -c 'echo \"primitve x Dummy\" >>$0; sed -i s/Dummy/Stateful/ $0'")
     ran = run(cib, "configure edit db web")
@@ -354,7 +348,7 @@ def test_an_edited_text_that_can_not_be_taken_over_is_not_lost(
     assert "Stateful" not in ran.cib
 
 
-def test_a_text_that_was_refused_leaves_no_trace_in_what_is_loaded_next(cib: Path, tmp_path: Path) -> None:
+def test_rejected_text_does_not_affect_the_next_load(cib: Path, tmp_path: Path) -> None:
     (tmp_path / "bad").write_text("primitive x Dummy\ngroup g x nosuch\n")
     (tmp_path / "good").write_text("primitive x Dummy\ngroup g x\n")
     ran = run(cib, "configure", f"load {tmp_path}/bad", f"load {tmp_path}/good", "primitive x Dummy", "show x g")
@@ -372,7 +366,7 @@ def test_a_text_that_was_refused_leaves_no_trace_in_what_is_loaded_next(cib: Pat
     ],
     ids=["byte-order mark", "UTF-16", "lines as Windows ends them"],
 )
-def test_a_file_is_read_as_editors_save_it(cib: Path, tmp_path: Path, encode: Callable[[str], bytes]) -> None:
+def test_load_accepts_common_editor_file_formats(cib: Path, tmp_path: Path, encode: Callable[[str], bytes]) -> None:
     (tmp_path / "text").write_bytes(encode("primitive x Dummy \\\n\top monitor interval=9s\ngroup g x\n"))
     (tmp_path / "xml").write_bytes(encode(cib.read_text().replace("db", "dc").removeprefix('<?xml version="1.0"?>')))
     ran = run(cib, "configure", f"load {tmp_path}/text", "show x", f"load xml {tmp_path}/xml", "show dc")

@@ -1,4 +1,4 @@
-"""`crm console enable` and `certificate`: what is refused before anything changes, and what other nodes get."""
+"""Tests for `crm console enable` and `certificate`: input validation and setup of other nodes."""
 
 from __future__ import annotations
 
@@ -40,11 +40,11 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         ("--behind", "--behind requires a value"),
     ],
 )
-def test_options_that_mean_nothing_are_refused_before_anything_is_done(cib: Path, words: str, says: str) -> None:
+def test_invalid_options_are_rejected_before_any_change(cib: Path, words: str, says: str) -> None:
     assert says in run(cib, f"console enable {words}").err
 
 
-def test_other_nodes_get_the_users_first_and_then_a_console_like_this_one(
+def test_other_nodes_receive_users_and_then_the_same_console_settings(
     cib: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run(cib, "cluster remote enable")
@@ -59,7 +59,7 @@ def test_other_nodes_get_the_users_first_and_then_a_console_like_this_one(
     assert "https://gamma:7631 by: crm console enable 7631 --behind 10.0.0.1" in out.getvalue()
 
 
-def test_a_certificate_of_ones_own_is_looked_at_before_browsers_see_it(cib: Path) -> None:
+def test_custom_certificate_is_validated_before_use(cib: Path) -> None:
     ca, key = make_ca("company")
     place = cib.parent / "ha.d" / "console.pem"
     good, other = (issue_for_browsers(ca, key, ["shop.example"]) for _ in range(2))

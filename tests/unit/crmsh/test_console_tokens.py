@@ -1,4 +1,4 @@
-"""`crm console token`: what is kept of one, and what ends it."""
+"""Tests for storing and revoking API tokens with `crm console token`."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_a_token_is_shown_once_and_kept_as_a_digest(cib: Path) -> None:
     assert listed.startswith(f"{digest[:8]}  alice: read-only, created ")
 
 
-def test_a_token_ends_by_a_word_and_with_its_user(cib: Path) -> None:
+def test_token_is_revoked_by_command_or_by_deleting_its_user(cib: Path) -> None:
     run(cib, "console token alice", "console token alice")
     first, second = users_of(cib.parent / "remote").tokens
     assert "no token begins with 'x'" in run(cib, "console token --revoke x").err
@@ -63,7 +63,7 @@ def test_a_token_ends_by_a_word_and_with_its_user(cib: Path) -> None:
         ("--look", "usage: console token"),
     ],
 )
-def test_what_can_not_be_meant_changes_nothing(cib: Path, line: str, says: str) -> None:
+def test_invalid_arguments_change_nothing(cib: Path, line: str, says: str) -> None:
     before = (cib.parent / "remote" / USERS).read_text()
     assert says in run(cib, f"console token {line}").err
     assert (cib.parent / "remote" / USERS).read_text() == before

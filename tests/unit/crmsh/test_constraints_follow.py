@@ -1,4 +1,4 @@
-"""What refers to a resource follows it into and out of groups and clones; what is void is called so."""
+"""References are updated when a resource joins or leaves a group or clone. Ineffective constraints are reported."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def with_xml(cib: Path, resources: str, constraints: str, tags: str = "") -> Non
 
 @pytest.mark.parametrize("cloning", ["clone cl {}", "ms cl {}", "clone cl {} meta promotable=true"])
 @pytest.mark.parametrize(("named", "cloned"), [("a", "a"), ("g", "g"), ("b", "g")])
-def test_all_that_names_what_is_cloned_names_the_clone(cib: Path, cloning: str, named: str, cloned: str) -> None:
+def test_cloning_retargets_all_references_to_the_clone(cib: Path, cloning: str, named: str, cloned: str) -> None:
     configure(cib, *(["group g a b"] if cloned == "g" else []), *typed(named))
     ran = configure(cib, cloning.format(cloned))
     assert f"location l now refers to cl instead of {named}" in ran.err
@@ -92,14 +92,14 @@ def test_all_that_names_what_is_cloned_names_the_clone(cib: Path, cloning: str, 
 
 
 @pytest.mark.skipif(not Path("/usr/sbin/crm_verify").exists(), reason="Debian's pacemaker-cli-utils is not installed")
-def test_pacemaker_finds_nothing_void_afterwards(cib: Path) -> None:
+def test_pacemaker_finds_no_invalid_constraint_after_cloning(cib: Path) -> None:
     configure(cib, "group g a b", *typed("g"), "location lb b 1: n1", "commit", "clone cl g")
     done = subprocess.run(["/usr/sbin/crm_verify", "-x", str(cib)], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.parametrize("way", ["filter", "update", "push", "replace", "xml"])
-def test_a_text_that_adds_the_clone_does_the_same(cib: Path, tmp_path: Path, way: str) -> None:
+def test_loading_a_text_with_a_new_clone_retargets_references(cib: Path, tmp_path: Path, way: str) -> None:
     configure(cib, "group g a b", *typed("g"))
     text = tmp_path / "text"
     text.write_text(("" if way == "update" else run(cib, "configure show").out) + "clone cl g\n")
@@ -114,7 +114,7 @@ def test_a_text_that_adds_the_clone_does_the_same(cib: Path, tmp_path: Path, way
     assert shown(cib) == about("cl")
 
 
-def test_so_do_the_forms_and_texts_of_a_draft(cib: Path) -> None:
+def test_draft_forms_and_texts_retarget_references(cib: Path) -> None:
     configure(cib, "group g a b", "location l g -inf: n1")
     by_form, by_text = (WorkingCopy.from_bytes(cib.read_bytes()) for _ in range(2))
     by_form.put(parse_line("clone cl g"))
@@ -122,12 +122,12 @@ def test_so_do_the_forms_and_texts_of_a_draft(cib: Path) -> None:
     assert by_form.notices == by_text.notices == ["location l now refers to cl instead of g"]
 
 
-def test_who_joins_a_cloned_group_brings_his_constraints(cib: Path) -> None:
+def test_joining_a_cloned_group_retargets_the_members_constraints(cib: Path) -> None:
     configure(cib, "group g b", "clone cl g", *typed("a"), "commit", "modgroup g add a")
     assert shown(cib) == about("cl")
 
 
-def test_a_new_constraint_on_what_is_cloned_is_about_the_clone(cib: Path) -> None:
+def test_new_constraint_on_a_cloned_resource_targets_the_clone(cib: Path) -> None:
     ran = configure(cib, "clone cl a", "tag t a", "commit", "location l a -inf: n1", "location lt t 1: n1")
     assert "location l now refers to cl instead of a" in ran.err
     assert shown(cib) == {"location l cl -inf: n1", "tag t cl", "location lt t 1: n1"}
@@ -138,14 +138,14 @@ def test_a_tag_that_no_constraint_names_keeps_its_members(cib: Path) -> None:
     assert shown(cib) == {"tag t b"}
 
 
-def test_what_the_group_says_anyway_goes_when_it_is_cloned(cib: Path) -> None:
+def test_cloning_a_group_removes_constraints_that_it_implies(cib: Path) -> None:
     configure(cib, "group g a b", "order o Mandatory: a b", "colocation w inf: b a", "order s Mandatory: c a b d")
     assert "order o removed: cl already implies it" in configure(cib, "clone cl g").err
     assert shown(cib) == {"order s Mandatory: c cl d"}
 
 
 @pytest.mark.parametrize("line", ["order o Mandatory: b a", "order o Mandatory: a c b", "colocation o -inf: a b"])
-def test_what_cannot_follow_is_named_and_nothing_is_committed(cib: Path, line: str) -> None:
+def test_constraint_that_cannot_be_retargeted_blocks_the_commit(cib: Path, line: str) -> None:
     configure(cib, "group g a b", line)
     ran = run(cib, "configure clone cl g")
     assert ran.failed
@@ -153,7 +153,7 @@ def test_what_cannot_follow_is_named_and_nothing_is_committed(cib: Path, line: s
     assert "<clone" not in ran.cib
 
 
-def test_a_template_and_a_pattern_cannot_follow(cib: Path) -> None:
+def test_template_and_pattern_references_cannot_be_retargeted(cib: Path) -> None:
     configure(cib, "rsc_template tp ocf:pacemaker:Dummy", "primitive e @tp", "order o Mandatory: c tp")
     configure(cib, "location p /^a/ -inf: n1")
     assert (
@@ -172,14 +172,14 @@ def test_members_of_a_group_keep_their_own_constraints(cib: Path) -> None:
     assert shown(cib) == about("a")
 
 
-def test_a_constraint_between_a_group_and_who_joins_it(cib: Path) -> None:
+def test_constraint_between_a_group_and_a_joining_member(cib: Path) -> None:
     configure(cib, "group g a b", "order o Mandatory: c g", "colocation w inf: g c")
     assert "order o cannot be updated automatically" in run(cib, "configure", "modgroup g add c", "refresh").err
     configure(cib, "modgroup g add c before a")
     assert shown(cib) == set()
 
 
-def test_who_leaves_a_group_takes_along_what_he_depends_on(cib: Path) -> None:
+def test_member_leaving_a_group_keeps_its_dependencies(cib: Path) -> None:
     configure(cib, "group g a b", *typed("g"), "order later Mandatory: g d", "colocation near inf: d g")
     before = shown(cib)
     ran = configure(cib, "modgroup g remove b")
@@ -197,13 +197,13 @@ def test_who_leaves_a_group_takes_along_what_he_depends_on(cib: Path) -> None:
     assert shown(cib) == before
 
 
-def test_of_a_chain_he_takes_what_comes_before_also_into_a_group_of_his_own(cib: Path) -> None:
+def test_leaving_member_keeps_its_chain_predecessors_even_in_a_new_group(cib: Path) -> None:
     configure(cib, "group g a b", "order chain Mandatory: c g d", "commit", "modgroup g remove b", "group h b")
     assert shown(cib) == {"order chain Mandatory: c g d", "order chain-b Mandatory: c b"}
 
 
 @pytest.mark.parametrize("way", ["load push", "load update", "filter"])
-def test_a_text_that_takes_a_member_out_is_told_what_he_loses(cib: Path, tmp_path: Path, way: str) -> None:
+def test_text_that_removes_a_member_reports_the_lost_constraints(cib: Path, tmp_path: Path, way: str) -> None:
     configure(cib, "group g a b", "rsc_ticket site T: g")
     (tmp_path / "text").write_text(run(cib, "configure show").out.replace("group g a b", "group g a"))
     ran = configure(cib, f"filter 'cat {tmp_path}/text'" if way == "filter" else f"{way} {tmp_path}/text")
@@ -212,7 +212,7 @@ def test_a_text_that_takes_a_member_out_is_told_what_he_loses(cib: Path, tmp_pat
 
 
 @pytest.mark.parametrize("is_cloned", [False, True])
-def test_the_members_inherit_from_a_group_that_is_deleted(cib: Path, is_cloned: bool) -> None:
+def test_members_inherit_the_constraints_of_a_deleted_group(cib: Path, is_cloned: bool) -> None:
     configure(cib, "group g a b", *typed("g"), "colocation near inf: d g", *(["clone cl g"] if is_cloned else []))
     configure(cib, "delete g")
     assert shown(cib) == {
@@ -223,24 +223,24 @@ def test_the_members_inherit_from_a_group_that_is_deleted(cib: Path, is_cloned: 
     }
 
 
-def test_a_clone_that_is_deleted_gives_back_what_it_got(cib: Path) -> None:
+def test_deleting_a_clone_returns_constraints_to_its_child(cib: Path) -> None:
     configure(cib, "group g a b", *typed("g"), "clone cl g", "commit", "delete cl")
     assert shown(cib) == about("g")
 
 
 @pytest.mark.parametrize("names", ["g l", "l g", "g a b", "a b g l", "a l g b"])
-def test_what_is_deleted_together_leaves_nothing(cib: Path, names: str) -> None:
+def test_objects_deleted_together_leave_no_references(cib: Path, names: str) -> None:
     configure(cib, "group g a b", "location l g -inf: n1", "commit", f"delete {names}")
     assert shown(cib) == set()
 
 
 @pytest.mark.parametrize("line", ["rename g h", "filter 'sed s/g.a/h\\ a/' g"])
-def test_a_renamed_group_keeps_all(cib: Path, line: str) -> None:
+def test_renamed_group_keeps_all_references(cib: Path, line: str) -> None:
     configure(cib, "group g a b", *typed("g"), "commit", line)
     assert shown(cib) == about("h")
 
 
-def test_permissions_follow_too(cib: Path) -> None:
+def test_acl_permissions_are_retargeted(cib: Path) -> None:
     role = "role r deny ref:g write xpath:\"//primitive[@id='c']\" read ref:d"
     configure(cib, "group g a b", role, "acl_target alice r", "commit", "rename c e", "rename r few", "delete g d")
     text = " ".join(run(cib, "configure show type:role type:acl_target").out.replace("\\", "").split())
@@ -268,7 +268,7 @@ TAGS = '<tag id="t"><obj_ref id="p"/></tag><tag id="u"><obj_ref id="fencing"/></
         ('<rsc_location id="x" rsc-pattern="^p$" node="n1" score="1"/>', "its pattern matches 'p'"),
     ],
 )
-def test_no_configuration_with_a_void_constraint_is_well(
+def test_ineffective_constraint_never_passes_the_checks(
     cib: Path, capsys: pytest.CaptureFixture[str], constraint: str, reason: str
 ) -> None:
     with_xml(cib, CLONED, constraint, TAGS)
@@ -280,13 +280,13 @@ def test_no_configuration_with_a_void_constraint_is_well(
     assert [reason in each for each in told if "ignored" in each] == [True]
 
 
-def test_the_policy_engine_names_the_true_reason(cib: Path) -> None:
+def test_scheduler_reports_why_a_constraint_is_ignored(cib: Path) -> None:
     with_xml(cib, CLONED, '<rsc_location id="x" rsc="g" node="n1" score="1"/>')
     assert "note: constraint x is ignored: 'g' is inside 'cl'. Refer to 'cl' instead" in plan_of(cib.read_bytes())
 
 
 @pytest.mark.parametrize("name", ["g", "p"])
-def test_a_ban_of_what_is_in_a_clone_holds_and_says_so(
+def test_ban_on_a_cloned_resource_applies_and_is_reported(
     cib: Path, capsys: pytest.CaptureFixture[str], name: str
 ) -> None:
     with_xml(cib, CLONED, "")
@@ -300,14 +300,14 @@ def test_a_ban_of_what_is_in_a_clone_holds_and_says_so(
     assert shown(cib) == set()
 
 
-def test_a_role_that_a_resource_never_has_is_void(cib: Path) -> None:
+def test_constraint_on_an_impossible_role_is_ineffective(cib: Path) -> None:
     assert crm_resource.main(["--ban", "--promoted", "-r", "a", "-N", "n1"]) == 2
     configure(cib, "ms cl a", "location l cl role=Promoted -inf: n1", "commit")
     assert "'a' is not part of a promotable clone" in configure(cib, "delete cl").err
     assert crm_verify.main(["-x", str(cib)]) == 78
 
 
-def test_what_a_move_left_is_cleared_under_the_new_name(cib: Path) -> None:
+def test_move_constraint_is_cleared_under_the_new_name(cib: Path) -> None:
     run(cib, "resource ban a n1", "resource move b n1", "configure rename a x", "configure clone cl b")
     run(cib, "resource clear x", "resource move cl n2")
     assert shown(cib) == {"location cli-prefer-cl cl role=Started inf: n2"}

@@ -1,4 +1,4 @@
-"""`crm corosync` on a file of its own."""
+"""Tests for `crm corosync` on a temporary corosync.conf."""
 
 import io
 import os
@@ -36,7 +36,7 @@ def crm(line, **options):
     return said.getvalue()
 
 
-def test_values_and_nodes_come_and_go(file):
+def test_values_and_nodes_can_be_added_and_removed(file):
     assert (crm("show"), crm("get totem.token"), crm("get no.such")) == (CONF, "3000\n", "")
     assert crm("set totem.token 5000") + crm("add-node 127.0.0.2 n2") == ""
     assert crm("get nodelist.node.ring0_addr") + crm("get quorum.two_node") == "127.0.0.1\n127.0.0.2\n1\n"
@@ -56,13 +56,13 @@ def test_values_and_nodes_come_and_go(file):
         ("status all", "expected ring"),
     ],
 )
-def test_what_is_refused_changes_nothing(file, line, told):
+def test_rejected_command_changes_nothing(file, line, told):
     assert told in crm(line)
     assert file.read_text() == CONF
 
 
 @pytest.mark.skipif(not config_files.PROGRAM.exists(), reason="needs Corosync")
-def test_a_file_that_corosync_would_not_start_with_takes_force(file):
+def test_writing_an_invalid_corosync_conf_requires_force(file):
     assert "Corosync would reject the file" in crm("set totem.token soon")
     said = crm("edit", preferences={"editor": "sed -i s/none/rot13/"})
     assert file.read_text() == CONF
@@ -79,12 +79,12 @@ def test_a_dry_run_shows_the_change(file):
     assert file.read_text() == CONF
 
 
-def test_the_other_engine_is_told_its_own_way(file):
+def test_native_stack_refers_to_ha_cf(file):
     file.with_name("ha.cf").write_text(f"node {os.uname().nodename}\nucast lo 127.0.0.1\n")
     assert "links and nodes are configured in ha.cf" in crm("show")
 
 
-def test_a_report_has_no_key():
+def test_report_masks_the_key():
     assert "c2VjcmV0" not in Masking().corosync_conf("totem {\n\tkey: c2VjcmV0\n#key:c2VjcmV0\n}\n")
 
 

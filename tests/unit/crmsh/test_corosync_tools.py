@@ -1,4 +1,4 @@
-"""Corosync's tools tell of this cluster what `pcs` and monitoring look for."""
+"""The Corosync-compatible tools print the output that `pcs` and monitoring systems expect."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_links(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
     )
 
 
-def test_nodes_by_their_keys(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_cmap_keys_list_the_nodes(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     told(monkeypatch, STATUS)
     assert corosync_cmapctl.main(["runtime.members."]) == 0
     assert capsys.readouterr().out == (
@@ -76,7 +76,7 @@ def test_nodes_by_their_keys(monkeypatch: pytest.MonkeyPatch, capsys: pytest.Cap
     assert "CS_ERR_NOT_EXIST" in capsys.readouterr().err
 
 
-def test_a_node_that_does_not_run(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_stopped_node_is_reported(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     told(monkeypatch, None)
     assert (corosync_quorumtool.main(["-s"]), corosync_cfgtool.main(["-s"])) == (1, 1)
     assert "heartbeat is not running" in capsys.readouterr().err
@@ -114,7 +114,7 @@ TOOLS = {"cfg": corosync_cfgtool, "cmap": corosync_cmapctl, "cpg": corosync_cpgt
         ("cmap -s totem.token u32 5", 3, "use 'crm' to configure this cluster"),
     ],
 )  # fmt: skip
-def test_what_is_asked_is_answered_or_refused(line, code, said, monkeypatch, capsys) -> None:
+def test_each_option_gives_a_result_or_an_error(line, code, said, monkeypatch, capsys) -> None:
     told(monkeypatch, STATUS)
     tool, *words = line.split()
     assert TOOLS[tool].main(words) == code
@@ -122,7 +122,9 @@ def test_what_is_asked_is_answered_or_refused(line, code, said, monkeypatch, cap
 
 
 @pytest.mark.parametrize(("votes", "expected", "waits"), [(1, 2, 1), (2, 3, 1), (1, 3, 0)])
-def test_nodes_are_waited_for_where_the_votes_would_do(votes, expected, waits, monkeypatch, capsys) -> None:
+def test_wait_for_all_status_is_set_only_if_the_votes_would_suffice(
+    votes, expected, waits, monkeypatch, capsys
+) -> None:
     told(monkeypatch, replace(STATUS, quorum=replace(NO_QUORUM, votes=votes, expected=expected, why="n3 is absent")))
     monkeypatch.setattr(corosync_cmapctl, "POLL_S", 0)
     assert corosync_cmapctl.main(["-q", "-g", "runtime.votequorum.wait_for_all_status"]) == 0
@@ -130,7 +132,9 @@ def test_nodes_are_waited_for_where_the_votes_would_do(votes, expected, waits, m
     assert corosync_cmapctl.main(["-s", "quorum.cancel_wait_for_all", "u8", "1"]) == waits
 
 
-def test_changes_are_followed(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_monitor_mode_prints_membership_changes(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     alone = replace(STATUS, view=View(8, "n1", (Member("n1", 1),)))
     told(monkeypatch, STATUS)
     monkeypatch.setattr(corosync_emulation, "POLL_S", 0)

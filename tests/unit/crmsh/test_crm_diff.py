@@ -1,4 +1,4 @@
-"""crm_diff: finding differences and applying them."""
+"""Tests for creating and applying patches with `crm_diff`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ OLD = document(1, '<node id="1" uname="a"/><node id="2" uname="b"/>')
 NEW = document(2, '<node id="2" uname="b"/><node id="1" uname="c"/>')
 
 
-def test_a_difference_leads_from_one_document_to_the_other(tmp_path: Path, capsys: Captured) -> None:
+def test_patch_transforms_one_document_into_the_other(tmp_path: Path, capsys: Captured) -> None:
     assert crm_diff.main(["-O", OLD, "-N", NEW]) == 1
     patch = tmp_path / "patch.xml"
     patch.write_text(capsys.readouterr().out)
@@ -32,7 +32,7 @@ def test_a_difference_leads_from_one_document_to_the_other(tmp_path: Path, capsy
     assert capsys.readouterr().out == ""
 
 
-def test_versions_and_with_a_digest_the_order_of_attributes_do_not_count_where_so_asked(capsys: Captured) -> None:
+def test_versions_and_attribute_order_are_ignored_on_request(capsys: Captured) -> None:
     assert crm_diff.main(["-O", OLD, "-N", OLD.replace('epoch="1"', 'epoch="7"'), "--no-version"]) == 0
     turned = OLD.replace('id="1" uname="a"', 'uname="a" id="1"')
     assert crm_diff.main(["-O", OLD, "-N", turned, "--cib"]) == 0
@@ -40,9 +40,7 @@ def test_versions_and_with_a_digest_the_order_of_attributes_do_not_count_where_s
     assert crm_diff.main(["-O", OLD, "-N", NEW, "--cib", "--no-version"]) == 64
 
 
-def test_a_difference_of_the_older_format_is_applied_only_to_the_version_that_it_starts_from(
-    monkeypatch: pytest.MonkeyPatch, capsys: Captured
-) -> None:
+def test_legacy_patch_applies_only_to_its_source_version(monkeypatch: pytest.MonkeyPatch, capsys: Captured) -> None:
     for epoch, status in ((1, 0), (2, 103), (0, 1)):
         monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(OLDER)))
         assert crm_diff.main(["-O", document(epoch, '<node id="1" uname="a"/>'), "-p", "-", "--cib"]) == status
@@ -51,7 +49,7 @@ def test_a_difference_of_the_older_format_is_applied_only_to_the_version_that_it
     assert "the patch requires version 0.1.0, but the document is at 0.0.0" in told.err
 
 
-def test_what_cannot_be_read_or_compared_is_named(capsys: Captured) -> None:
+def test_unreadable_or_incomparable_input_is_reported(capsys: Captured) -> None:
     assert crm_diff.main(["-O", OLD, "-N", "<cib"]) == 65
     assert crm_diff.main(["-o", "/nowhere/cib.xml", "-N", OLD]) == 65
     assert crm_diff.main(["-O", OLD, "-N", "<diff/>"]) == 65

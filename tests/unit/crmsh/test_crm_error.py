@@ -1,4 +1,4 @@
-"""crm_error: what codes mean."""
+"""Tests for describing result codes with `crm_error`."""
 
 from __future__ import annotations
 
@@ -19,13 +19,11 @@ Captured = pytest.CaptureFixture[str]
         (["-n", "214"], "pcmk_err_node_unknown - Node not found\n"),
     ],
 )
-def test_crm_error_explains_exit_codes_return_codes_and_older_ones(
-    capsys: Captured, arguments: list[str], text: str
-) -> None:
+def test_crm_error_explains_exit_return_and_legacy_codes(capsys: Captured, arguments: list[str], text: str) -> None:
     assert crm_error.main(arguments) == 0
     assert capsys.readouterr().out == text
 
 
-def test_crm_error_wants_a_number(capsys: Captured) -> None:
+def test_crm_error_requires_a_number(capsys: Captured) -> None:
     assert crm_error.main(["-X", "failed"]) == 64
     assert "invalid code 'failed'" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""`crm_shadow`: trying changes in a copy of the configuration."""
+"""Tests for managing shadow CIBs with `crm_shadow`."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_a_copy_is_made_changed_compared_committed_and_removed(
+def test_shadow_is_created_changed_compared_committed_and_deleted(
     cluster: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = cluster.read_text()
@@ -59,7 +59,7 @@ def test_a_copy_is_made_changed_compared_committed_and_removed(
     assert crm_shadow.main(["--display"]) == 105
 
 
-def test_a_copy_that_exists_is_overwritten_by_force_only(cluster: Path, capsys: Captured) -> None:
+def test_overwriting_a_shadow_requires_force(cluster: Path, capsys: Captured) -> None:
     assert crm_shadow.main(["--create-empty", "trial", "--batch", "--validate-with", "pacemaker-3.0"]) == 0
     assert "Created new pacemaker-3.0 configuration" in capsys.readouterr().out
     copy = cluster.parent / "copies" / "shadow.trial"
@@ -71,7 +71,7 @@ def test_a_copy_that_exists_is_overwritten_by_force_only(cluster: Path, capsys: 
     assert Document.from_bytes(copy.read_bytes()).digest() == Document.from_bytes(cluster.read_bytes()).digest()
 
 
-def test_the_editor_may_leave_no_broken_copy_unnoticed(
+def test_invalid_shadow_is_reported_after_editing(
     cluster: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert crm_shadow.main(["--create", "trial", "--batch"]) == 0
@@ -89,7 +89,7 @@ def test_a_call_without_a_command_or_with_a_path_for_a_name_is_refused(cluster: 
     assert crm_shadow.main(arguments) == 64
 
 
-def test_a_patch_is_told_line_by_line() -> None:
+def test_patch_is_printed_line_by_line() -> None:
     before = Document.from_bytes(b'<cib epoch="1"><a id="1" x="1" y="2"/><a id="2"/><gone id="g"/><!-- old --></cib>')
     after = Document.from_bytes(b'<cib epoch="2"><a id="2"/><a id="1" x="3"/><new id="n"><in id="i"/></new></cib>')
     patch = Patch(compare(before.root, after.root), before.version, after.version)
@@ -108,7 +108,9 @@ def test_a_patch_is_told_line_by_line() -> None:
     ])  # fmt: skip
 
 
-def test_copies_are_where_their_user_can_write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_shadows_are_stored_in_a_directory_that_the_user_can_write(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     state, home = tmp_path / "state", tmp_path / "home"
     home.mkdir()
     env = {"PACEKEEPER_STATE_DIR": str(state), "HOME": str(home)}
@@ -121,7 +123,7 @@ def test_copies_are_where_their_user_can_write(tmp_path: Path, monkeypatch: pyte
     assert shadow_directory(env) == home / ".cib"
 
 
-def test_roots_copies_are_where_pacemakers_clients_look_and_earlier_ones_stay(
+def test_root_uses_pacemakers_shadow_directory_and_keeps_older_shadows(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for variable in ("PACEKEEPER_STATE_DIR", "CIB_shadow_dir"):
@@ -141,7 +143,7 @@ def test_roots_copies_are_where_pacemakers_clients_look_and_earlier_ones_stay(
     assert shadow_copies.shadow_names() == ["mine", "other"]
 
 
-def test_a_place_that_may_not_be_looked_into_is_told_without_a_traceback(
+def test_inaccessible_directory_is_reported_without_a_traceback(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "file").write_text("no directory")

@@ -1,4 +1,4 @@
-"""crm_ticket: the tickets of a site, and what needs them."""
+"""Tests for listing and changing tickets with `crm_ticket`."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_crm_ticket_shows_each_ticket_with_its_constraints_and_all_their_resourc
     assert text.count('<resource id="web"/>') == text.count('<resource id="db"/>') == 1
 
 
-def test_granting_and_revoking_need_force_and_the_moment_of_granting_is_kept(cib: Path, capsys: Captured) -> None:
+def test_grant_and_revoke_require_force_and_grant_time_is_recorded(cib: Path, capsys: Captured) -> None:
     before = cib.read_text()
     for refused in (["-g", "-t", "A"], ["-r", "-t", "B"], ["-S", "granted", "-v", "yes", "-t", "A"],
                     ["-D", "granted", "-t", "B"], ["-C", "-t", "B"]):  # fmt: skip

@@ -1,4 +1,4 @@
-"""What a running cluster is at: as crm_mon says it in each form."""
+"""Tests for the display of pending operations in each `crm_mon` output format."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def cib(tmp_path: Path) -> Path:
     return path
 
 
-def test_the_status_says_what_is_under_way_and_what_is_waited_for(cib: Path) -> None:
+def test_status_shows_running_and_waiting_actions(cib: Path) -> None:
     text = shown(cib)
     assert "In Progress:\n  * alpha: starting web (12 s, timeout 1 min)\n" in text.replace("(13 s", "(12 s")
     assert "  * waiting for beta to be fenced by ipmi on alpha (8 s)\n" in text.replace("(9 s", "(8 s")
@@ -79,13 +79,13 @@ def test_the_status_says_what_is_under_way_and_what_is_waited_for(cib: Path) -> 
     assert "In Progress" not in shown(cib, "--exclude=activity")
 
 
-def test_of_a_file_no_more_is_told_than_pacemaker_tells(cib: Path) -> None:
+def test_status_of_a_file_adds_nothing_to_pacemakers_output(cib: Path) -> None:
     text = shown(cib, live=False)
     assert "Starting alpha" in text
     assert "In Progress" not in text
 
 
-def test_every_form_has_it(cib: Path) -> None:
+def test_every_output_format_includes_pending_operations(cib: Path) -> None:
     xml = shown(cib, "--output-as=xml")
     assert 'pending="Starting"' in xml
     assert (
@@ -112,6 +112,6 @@ def test_every_form_has_it(cib: Path) -> None:
         ),
     ],
 )
-def test_each_operation_has_its_words(task: str, interval: int, more: str, said: str) -> None:
+def test_each_operation_type_has_a_description(task: str, interval: int, more: str, said: str) -> None:
     status = read_status(under_way(task, 1767600000, interval, more).encode(), 1767600005)
     assert describe_pending(status, 1767600005) == [f"alpha: {said} (5 s, timeout 20 s)"]

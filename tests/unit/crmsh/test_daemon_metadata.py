@@ -1,4 +1,4 @@
-"""The names of Pacemaker's daemons describe the options that this cluster has."""
+"""The commands named after Pacemaker's daemons print metadata for the supported cluster options."""
 
 from __future__ import annotations
 

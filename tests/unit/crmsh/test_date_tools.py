@@ -1,4 +1,4 @@
-"""crm_rule and iso8601: how dates lie to rules, and to each other."""
+"""Tests for evaluating date rules with `crm_rule` and for date arithmetic with `iso8601`."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         (["-r", "past", "-r", "open"], 0, "Rule past is expired\nRule open is still in effect\n"),
     ],
 )
-def test_crm_rule_tells_how_a_date_lies_to_a_rule(
+def test_crm_rule_evaluates_a_rule_at_a_date(
     cib: Path, capsys: Captured, arguments: list[str], status: int, text: str
 ) -> None:
     assert crm_rule.main(["-c", *arguments]) == status
@@ -66,7 +66,9 @@ def test_crm_rule_tells_how_a_date_lies_to_a_rule(
         ("none", 105, "Rule not found"),
     ],
 )
-def test_crm_rule_says_why_it_cannot_tell(cib: Path, capsys: Captured, rule: str, status: int, reason: str) -> None:
+def test_crm_rule_reports_why_a_rule_cannot_be_evaluated(
+    cib: Path, capsys: Captured, rule: str, status: int, reason: str
+) -> None:
     assert crm_rule.main(["-c", "-r", rule]) == status
     assert capsys.readouterr().err == f"Could not determine whether rule {rule} is in effect: {reason}\n"
     assert crm_rule.main(["-c", "-r", rule, "--output-as=xml"]) == status
@@ -87,7 +89,7 @@ def test_iso8601_shows_when_a_duration_ends_and_compares_it(capsys: Captured) ->
     )
 
 
-def test_iso8601_answers_in_xml_too(capsys: Captured) -> None:
+def test_iso8601_supports_xml_output(capsys: Captured) -> None:
     assert iso8601.main(["--output-as=xml", "-d", "2005-040", "-D", "P1D", "-p", "2005-040/P1M", "-O"]) == 0
     text = capsys.readouterr().out
     assert "<date>2005-040 00:00:00Z</date>" in text

@@ -1,4 +1,4 @@
-"""`dlm_stonith` as dlm_controld calls it, against a controller whose answers follow a played clock."""
+"""Tests for `dlm_stonith` as dlm_controld calls it, using a fake controller and clock."""
 
 import io
 from types import SimpleNamespace
@@ -59,40 +59,40 @@ def cluster(monkeypatch):
     return made
 
 
-def test_a_fencing_since_the_failure_is_answered_at_once(cluster) -> None:
+def test_fencing_after_the_failure_succeeds_immediately(cluster) -> None:
     cluster.fenced_until = lambda: FAILED_AT
     assert (dlm_stonith.main([]), cluster.asked, cluster.now) == (0, [], 0)
 
 
-def test_after_an_earlier_one_the_node_is_fenced_in_the_clusters_way(cluster) -> None:
+def test_fencing_before_the_failure_triggers_a_new_cluster_fencing(cluster) -> None:
     assert (dlm_stonith.main([]), cluster.asked) == (0, [("n2", "off", 7000)])
 
 
-def test_without_a_time_no_fencing_of_the_past_counts(cluster) -> None:
+def test_past_fencing_is_ignored_without_a_failure_time(cluster) -> None:
     cluster.fenced_until = lambda: FAILED_AT
     assert (dlm_stonith.main(["-n", "7"]), len(cluster.asked)) == (0, 1)
 
 
-def test_one_that_is_under_way_is_waited_for(cluster) -> None:
+def test_pending_fencing_is_awaited(cluster) -> None:
     cluster.records = lambda: (PENDING,)
     cluster.fenced_until = lambda: FAILED_AT if cluster.now > 200 else 0
     assert (dlm_stonith.main([]), cluster.asked) == (0, [])
     assert cluster.now > 200
 
 
-def test_the_cluster_has_time_to_decide_but_not_for_ever(cluster) -> None:
+def test_wait_for_the_cluster_to_fence_is_bounded(cluster) -> None:
     cluster.dc = ""
     assert (dlm_stonith.main([]), len(cluster.asked)) == (0, 1)
     assert cluster.now >= dlm_stonith.BEGUN_S
 
 
-def test_a_fencing_that_fails_is_no_yes_and_is_logged(cluster) -> None:
+def test_failed_fencing_returns_failure_and_is_logged(cluster) -> None:
     cluster.refusal = ClientError(exit_codes.ERROR, "no device can fence n2")
     assert (dlm_stonith.main([]), len(cluster.asked)) == (exit_codes.ERROR, 1)
     assert cluster.logged == ["the locks of node 7 stay blocked: no device can fence n2"]
 
 
-def test_an_answer_that_is_lost_with_the_dc_is_found_afterwards(cluster) -> None:
+def test_result_lost_in_a_dc_change_is_recovered(cluster) -> None:
     cluster.refusal = ClientError(exit_codes.NO_SUCH, "the DC has changed")
     cluster.fenced_until = lambda: FAILED_AT if cluster.asked else 0
     assert (dlm_stonith.main([]), len(cluster.asked)) == (0, 1)
@@ -104,6 +104,6 @@ def test_bad_input_fences_nobody(cluster, words: str) -> None:
     assert cluster.asked == []
 
 
-def test_on_the_other_engine_ids_mean_nothing(cluster) -> None:
+def test_node_ids_are_rejected_on_the_native_stack(cluster) -> None:
     cluster.engine = "heartbeat"
     assert (dlm_stonith.main([]), cluster.asked) == (exit_codes.NOT_CONFIGURED, [])

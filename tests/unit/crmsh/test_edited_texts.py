@@ -1,4 +1,4 @@
-"""What is left of a text with passwords when the shell is ended while somebody edits it."""
+"""Temporary files that contain passwords are removed if the shell is terminated during an edit."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def with_the_password(home: Path) -> list[str]:
 
 @pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGTERM])
 @pytest.mark.parametrize("changed", [False, True])
-def test_an_end_by_a_signal_leaves_no_password(home: Path, number: int, changed: bool) -> None:
+def test_termination_by_signal_leaves_no_password_on_disk(home: Path, number: int, changed: bool) -> None:
     if changed:
         (home / "change").touch()
     with editing(home) as process:
@@ -90,7 +90,7 @@ def test_an_end_by_a_signal_leaves_no_password(home: Path, number: int, changed:
 
 
 @pytest.mark.parametrize("changed", [False, True])
-def test_the_next_start_clears_up_after_a_shell_that_was_killed(
+def test_next_start_removes_the_files_of_a_killed_shell(
     home: Path, changed: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
     if changed:
@@ -108,7 +108,7 @@ def test_the_next_start_clears_up_after_a_shell_that_was_killed(
         assert 'type="Stateful"' in (home / "cib.xml").read_text()
 
 
-def test_a_report_that_was_killed_is_cleared_up_by_the_next_one(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_next_report_removes_the_files_of_a_killed_report(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PACEKEEPER_LOG_DIR", str(home))
     (home / "ha-log").touch()
     left = home / "tmp/.crm-report-killed"
@@ -120,7 +120,7 @@ def test_a_report_that_was_killed_is_cleared_up_by_the_next_one(home: Path, monk
     assert [path.name for path in (home / "tmp").iterdir()] == ["report.tar.bz2"]
 
 
-def test_where_a_user_has_no_home_texts_are_edited_all_the_same(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_editing_works_without_a_home_directory(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/proc/nowhere")
     monkeypatch.setenv("EDITOR", "sed -i s/Dummy/Stateful/")
     assert crm.main(["configure", "edit", "p"]) == 0
@@ -128,7 +128,7 @@ def test_where_a_user_has_no_home_texts_are_edited_all_the_same(home: Path, monk
     assert not list((home / "tmp").iterdir())
 
 
-def test_an_end_that_comes_while_the_editor_is_started_ends_it_too(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_signal_during_editor_startup_also_terminates_the_editor(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     started: list[subprocess.Popen[bytes]] = []
 
     class Interrupted(subprocess.Popen[bytes]):

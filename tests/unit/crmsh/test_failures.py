@@ -1,4 +1,4 @@
-"""What has failed, in sentences, and how the steps of an operation are written down."""
+"""Tests for failure descriptions, operation tracing and health output."""
 
 from __future__ import annotations
 
@@ -60,13 +60,13 @@ def with_meta(**values: str) -> bytes:
         ),
     ],
 )
-def test_failures_are_told_with_what_they_lead_to(meta: dict[str, str], after_s: int, sentence: str) -> None:
+def test_failures_are_shown_with_their_consequences(meta: dict[str, str], after_s: int, sentence: str) -> None:
     lines = failure_lines(read_status(with_meta(**meta), FAILED), FAILED + after_s)
     assert lines[0] == sentence
     assert lines[1].startswith("  vip 10s-interval monitor on alpha returned 'Not running' (the address is gone)")
 
 
-def test_a_time_is_told_in_its_two_greatest_units() -> None:
+def test_duration_is_shown_in_its_two_largest_units() -> None:
     assert [human_duration(seconds) for seconds in (0, 0.42, 59, 3600, 100_000)] == [
         "0 s",
         "0.4 s",
@@ -76,13 +76,13 @@ def test_a_time_is_told_in_its_two_greatest_units() -> None:
     ]
 
 
-def test_failures_of_one_resource_only(cib: Path) -> None:
+def test_failures_can_be_filtered_by_resource(cib: Path) -> None:
     assert "vip on alpha" in run(cib, "resource failures site", "resource failures vip").out
     assert run(cib, "resource failures db").out == "No failed operations.\n"
     assert "resource 'dbb' does not exist" in run(cib, "resource failures dbb").err
 
 
-def test_tracing_adds_a_parameter_to_operations_and_takes_it_away_again(cib: Path) -> None:
+def test_trace_adds_an_operation_parameter_and_untrace_removes_it(cib: Path) -> None:
     ran = run(cib, "resource trace vip monitor 10s /var/trace", "configure show vip", "resource untrace vip")
     assert 'op_params trace_ra=1 trace_dir="/var/trace"' in ran.out
     assert "tracing starts with the next run of vip:monitor; the traces are written to /var/trace" in ran.err
@@ -94,7 +94,7 @@ def test_tracing_adds_a_parameter_to_operations_and_takes_it_away_again(cib: Pat
     assert ran.out.endswith("primitive db Dummy\n")
 
 
-def test_health_names_what_is_wrong_and_what_to_do_the_worst_first(cib: Path) -> None:
+def test_health_lists_problems_and_remedies_by_severity(cib: Path) -> None:
     ran = run(cib, "cluster health")
     assert re.sub(", for .* now", "", ran.out).splitlines() == [
         "wrong  node beta is offline. Start the cluster software: run 'crm cluster start beta' on beta",

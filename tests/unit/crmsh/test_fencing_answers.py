@@ -73,7 +73,7 @@ def test_a_query_obeys_its_timeout(admin):
     assert (code, "no answer within 2 s" in text) == (1, True)
 
 
-def test_a_query_gives_way_to_a_fencing():
+def test_fencing_takes_priority_over_a_query():
     cluster = cluster_with(ENABLED, DEVICE)
     hang(cluster, "monitor")
     cluster.ask("n1", QueryDevices(1, "monitor", "fence"))
@@ -110,7 +110,7 @@ def test_fence_test_checks_watchdogs(state, failed, message):
 @pytest.mark.parametrize(
     "change", ["primitive more stonith:fence_sim pcmk_host_list=n3", "set fence.pcmk_host_list n1,n2,n3"]
 )
-def test_an_old_test_does_not_condemn_a_node_that_has_a_device_now(change):
+def test_outdated_test_failure_is_ignored_once_the_node_has_a_device(change):
     cluster = cluster_with(ENABLED, f"{DEVICE} pcmk_host_list=n1,n2")
     assert "no fence device can fence n3" in crm(cluster, "cluster fence-test").err
     assert last_test(backend_of(cluster)).out_of_reach == ["n3"]

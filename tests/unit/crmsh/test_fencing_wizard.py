@@ -1,4 +1,4 @@
-"""`crm cluster fence-setup`: what a machine could be fenced with, and devices that are tried out before they count."""
+"""Tests for `crm cluster fence-setup`: detecting fence agents and testing devices before the commit."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def machine(root: Path, **firmware: str) -> Path:
     return root
 
 
-def test_what_the_firmware_and_the_kernel_tell_leads_to_an_agent(tmp_path: Path) -> None:
+def test_agent_is_detected_from_firmware_and_kernel_data(tmp_path: Path) -> None:
     board = machine(tmp_path / "a", sys_vendor="Dell Inc.")
     (board / "dev").mkdir()
     (board / "dev/ipmi0").touch()
@@ -95,7 +95,7 @@ def names(path: Path) -> tuple[str, str]:
     return first, second
 
 
-def test_each_node_gets_its_board_and_fencing_is_on(cib: Path) -> None:
+def test_each_node_gets_a_bmc_device_and_fencing_is_enabled(cib: Path) -> None:
     one, two = names(cib)
     ran = run(cib, f"cluster fence-setup fence_board password=geheim {one}:ip=10.0.0.1 {two.upper()}:ip=10.0.0.2")
     assert not ran.failed, ran.err
@@ -144,7 +144,7 @@ def test_the_command_that_the_drill_advises_asks_only_about_the_new_node(cib: Pa
     assert "ip=10.0.0.3" in run(cib, "configure show fence-new").out
 
 
-def test_one_device_for_all_learns_its_names_for_them(cib: Path) -> None:
+def test_shared_device_gets_a_host_map(cib: Path) -> None:
     one, two = names(cib)
     ran = run(cib, f"cluster fence-setup fence_outlets ip=10.0.0.9 {one}:plug=one {two}:plug=two")
     assert not ran.failed, ran.err
@@ -162,7 +162,7 @@ def test_one_device_for_all_learns_its_names_for_them(cib: Path) -> None:
         ("fence_board ip=192.0.2.1", "these settings cannot fence"),
     ],
 )
-def test_what_is_wrong_is_told_and_nothing_is_configured(cib: Path, words: str, told: str) -> None:
+def test_invalid_settings_are_reported_and_nothing_is_configured(cib: Path, words: str, told: str) -> None:
     before = cib.read_text()
     ran = run(cib, f"cluster fence-setup {words}")
     assert ran.failed
@@ -170,7 +170,7 @@ def test_what_is_wrong_is_told_and_nothing_is_configured(cib: Path, words: str, 
     assert cib.read_text() == before
 
 
-def test_a_person_is_asked_for_what_is_missing(cib: Path) -> None:
+def test_missing_values_are_prompted_for(cib: Path) -> None:
     answers = iter(["fence_board", "10.0.0.1", "10.0.0.2", "geheim", "y"])
     questions: list[str] = []
 

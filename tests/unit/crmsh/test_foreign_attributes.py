@@ -1,4 +1,4 @@
-"""In a file, too, the tools find transient attributes that another program has written under ids of its own."""
+"""The tools find transient attributes that another program wrote to a CIB file with its own IDs."""
 
 from pathlib import Path
 
@@ -15,7 +15,7 @@ CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_update
 
 
 @pytest.mark.parametrize(("words", "left"), [("-G", ["on"]), ("-D", []), ("-v off", ["off"])])
-def test_it_is_read_deleted_and_changed(
+def test_foreign_attribute_can_be_read_deleted_and_changed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: str, left: list[str]
 ) -> None:
     path = tmp_path / "cib.xml"
@@ -26,7 +26,7 @@ def test_it_is_read_deleted_and_changed(
 
 
 @pytest.mark.parametrize("variable", ["CIB_file", "CIB_shadow"])
-def test_attrd_updater_changes_no_cluster_while_a_copy_is_named(
+def test_attrd_updater_leaves_the_cluster_unchanged_if_a_cib_copy_is_selected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str
 ) -> None:
     monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path))

@@ -1,4 +1,4 @@
-"""The tools understand options and resources as they were written long ago."""
+"""The tools support legacy option names and resource syntax."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ expected="member"/></status></cib>
 
 
 @pytest.mark.parametrize("name", ["stonith_enabled", "stonith-enabled"])
-def test_an_option_counts_under_its_former_name(tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str) -> None:
+def test_legacy_option_name_takes_effect(tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str) -> None:
     path = tmp_path / "cib.xml"
     path.write_text(OLD.format(name))
     assert crm_simulate.main(["-S", "-x", str(path)]) == 0
@@ -26,7 +26,7 @@ def test_an_option_counts_under_its_former_name(tmp_path: Path, capsys: pytest.C
     assert path.read_text() == OLD.format(name), "the file stays as it is"
 
 
-def test_the_status_shows_what_only_an_upgrade_knows(
+def test_status_shows_resources_that_need_a_schema_upgrade(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "cib.xml"

@@ -1,4 +1,4 @@
-"""What every tool does alike: help, version, formats, files to write to, errors, and options that are not there."""
+"""Tests for behaviour common to all tools: help, version, output formats and files, errors and unsupported options."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def failing(error: Exception) -> int:
 
 
 @pytest.mark.parametrize("name", MAINS)
-def test_every_tool_has_help_a_version_and_refuses_what_it_does_not_know(name: str, capsys: Captured) -> None:
+def test_every_tool_has_help_and_version_and_rejects_unknown_options(name: str, capsys: Captured) -> None:
     assert MAINS[name](["--help"]) == 0
     shown = capsys.readouterr().out
     assert shown.startswith(f"{name} - ")
@@ -94,7 +94,7 @@ def test_every_tool_has_help_a_version_and_refuses_what_it_does_not_know(name: s
     assert "Unknown output format carrier-pigeon: expected text, xml" in capsys.readouterr().err
 
 
-def test_an_answer_in_xml_is_in_an_envelope_with_the_command_line(capsys: Captured) -> None:
+def test_xml_output_has_an_envelope_with_the_command_line(capsys: Captured) -> None:
     assert run(TOOL, ["--output-as=xml", "-w", "two words"], hello) == 0
     text = capsys.readouterr().out
     assert '<pacemaker-result api-version="2.42" request="tool --output-as=xml -w \'two words\'">' in text
@@ -103,7 +103,7 @@ def test_an_answer_in_xml_is_in_an_envelope_with_the_command_line(capsys: Captur
     assert "hello" not in text
 
 
-def test_an_error_is_told_on_standard_error_and_in_xml_in_the_answer(capsys: Captured) -> None:
+def test_error_goes_to_standard_error_or_into_the_xml_output(capsys: Captured) -> None:
     assert failing(Failure(105, "no such thing", ("look elsewhere",))) == 105
     assert capsys.readouterr() == ("", "tool: no such thing\nlook elsewhere\n")
     assert failing(UsageError("say more")) == 64
@@ -122,22 +122,22 @@ def test_an_error_is_told_on_standard_error_and_in_xml_in_the_answer(capsys: Cap
     assert '<status code="105" message="No such object">' in told.out
 
 
-def test_an_error_of_the_program_itself_is_not_hidden() -> None:
+def test_internal_error_is_not_hidden() -> None:
     with pytest.raises(ZeroDivisionError):
         failing(ZeroDivisionError())
 
 
-def test_an_option_of_the_classic_tool_that_is_missing_is_refused_with_what_to_do(capsys: Captured) -> None:
+def test_unsupported_pacemaker_option_is_rejected_with_advice(capsys: Captured) -> None:
     assert run(TOOL, ["-g"], hello) == 3
     assert capsys.readouterr() == ("", "tool: option --gone: say it another way\n")
 
 
-def test_words_that_are_no_options_are_refused_by_tools_that_take_none(capsys: Captured) -> None:
+def test_unexpected_positional_arguments_are_rejected(capsys: Captured) -> None:
     assert run(TOOL, ["some", "words"], hello) == 64
     assert capsys.readouterr().err == "tool: non-option ARGV-elements:\n[1 of 2] some\n[2 of 2] words\n"
 
 
-def test_the_answer_can_go_to_a_file(tmp_path: Path, capsys: Captured) -> None:
+def test_output_can_be_written_to_a_file(tmp_path: Path, capsys: Captured) -> None:
     target = tmp_path / "answer"
     assert run(TOOL, [f"--output-to={target}"], hello) == 0
     assert target.read_text() == "hello\n"
@@ -148,7 +148,7 @@ def test_the_answer_can_go_to_a_file(tmp_path: Path, capsys: Captured) -> None:
 
 
 @pytest.mark.parametrize("lines", [1, 10_000], ids=["told at the end", "told while it writes"])
-def test_an_answer_that_does_not_fit_on_the_disk_is_told_in_a_sentence(lines: int) -> None:
+def test_full_disk_gives_a_clear_error(lines: int) -> None:
     program = (
         "from tests.unit.crmsh.test_frame import TOOL, hello; from "
         "crmsh.invocation.tool_runner import run; import sys; "
@@ -162,7 +162,7 @@ def test_an_answer_that_does_not_fit_on_the_disk_is_told_in_a_sentence(lines: in
     assert ended.returncode == 73
 
 
-def test_an_interrupted_tool_says_so_by_its_status() -> None:
+def test_exit_status_shows_an_interruption() -> None:
     def body(call: ToolCall) -> int:
         raise KeyboardInterrupt
 
@@ -170,7 +170,7 @@ def test_an_interrupted_tool_says_so_by_its_status() -> None:
 
 
 @pytest.mark.parametrize("name", MAINS)
-def test_no_option_is_taken_and_left_without_a_word(name: str) -> None:
+def test_no_option_is_silently_ignored(name: str) -> None:
     """An option without a line in the help must be one that is refused with a sentence."""
     tools = [value for value in vars(sys.modules[MAINS[name].__module__]).values() if isinstance(value, Tool)]
     for tool in tools:
@@ -224,7 +224,7 @@ def test_the_devices_that_can_fence_a_node_are_found_by_its_name_or_its_id(devic
     assert capsys.readouterr().err == "stonith_admin: no node has the id '9'\n"
 
 
-def test_the_nodes_of_a_device_are_those_it_is_given_or_those_its_agent_lists(devices: Path, capsys: Captured) -> None:
+def test_device_targets_come_from_its_configuration_or_its_agent(devices: Path, capsys: Captured) -> None:
     assert stonith_admin.main(["--list-targets", "f1"]) == 0
     assert capsys.readouterr().out == "alpha\n1 target found\n"
     assert stonith_admin.main(["--list-targets", "f3"]) == 0
@@ -288,12 +288,12 @@ def test_cibadmin_names_the_sections_where_one_is_misspelt(devices: Path, capsys
     assert "sections: acls, alerts, configuration, constraints" in capsys.readouterr().err
 
 
-def test_cibadmin_prints_the_digest_that_the_classic_tool_prints(devices: Path, capsys: Captured) -> None:
+def test_cibadmin_prints_the_same_digest_as_pacemaker(devices: Path, capsys: Captured) -> None:
     assert cibadmin.main(["-5", "-X", '<cib><b id="1"/></cib>']) == 0
     assert capsys.readouterr().out == "00a4cf8b69f5a42ae67fe57bc0d7b38f\n"
 
 
-def test_a_value_that_no_document_can_hold_is_refused(
+def test_value_that_is_invalid_in_xml_is_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "cib.xml").write_text(TWO_NODES)

@@ -1,4 +1,4 @@
-"""The grammars that other programs read: whole, and true of what the tools answer."""
+"""The published RELAX NG schemas are self-contained and match the output of the tools."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_grammar_of_the_cib_is_one_file(directory: Path, version: str) -> None:
+def test_cib_schema_is_a_single_file(directory: Path, version: str) -> None:
     text = (directory / f"pacemaker-{version}.rng").read_bytes()
     assert b"include" not in text
     grammar = etree.RelaxNG(etree.fromstring(text))
@@ -39,7 +39,7 @@ def test_a_grammar_of_the_cib_is_one_file(directory: Path, version: str) -> None
     assert not grammar.validate(etree.fromstring(etree.tostring(root)))
 
 
-def test_what_crm_mon_answers_conforms(directory: Path, tmp_path: Path) -> None:
+def test_crm_mon_output_conforms_to_its_schema(directory: Path, tmp_path: Path) -> None:
     grammar = etree.RelaxNG(file=directory / cib_schemas.RESULT)
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES)

@@ -1,4 +1,4 @@
-"""The history level on what nodes left behind."""
+"""Tests for the `history` level, using saved logs and scheduler inputs."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def report(tmp_path: Path) -> Path:
     return place
 
 
-def test_transitions_are_told_in_a_line_each_with_what_was_to_be_done(cib: Path, report: Path) -> None:
+def test_transitions_are_listed_one_per_line_with_their_actions(cib: Path, report: Path) -> None:
     first, second = run(cib, f"history source {report}", "history transitions").out.splitlines()
     assert first.startswith("    0  2026-03-01 10:00:00  2 s, complete: recover vip on alpha")
     assert second.startswith("    1  2026-03-01 10:01:00  1 min 35 s, complete: ")
@@ -66,13 +66,13 @@ def test_transitions_are_told_in_a_line_each_with_what_was_to_be_done(cib: Path,
     assert second.endswith("start db on beta")
 
 
-def test_a_transition_is_explained_from_the_ledger_of_the_policy_engine(cib: Path, report: Path) -> None:
+def test_transition_is_explained_from_the_scheduler_ledger(cib: Path, report: Path) -> None:
     ran = run(cib, f"history source {report}", "history explain 1 db", "history explain 0 db beta")
     assert ran.out.startswith("db will start on beta because it has its highest score there (100, alpha: 0)")
     assert "db is not on beta because beta is offline." in ran.out
 
 
-def test_two_transitions_are_compared_as_text_of_the_shell(cib: Path, report: Path) -> None:
+def test_two_transitions_are_compared_in_crm_syntax(cib: Path, report: Path) -> None:
     part(report, "gamma").decided(200, BETA_IS_BACK.replace('score="100"', 'score="200"'))
     lines = ("diff alpha:1 gamma:0", "wdiff alpha:1 gamma:0", "diff alpha:0 1 status")
     ran = run(cib, f"history source {report}", *(f"history {line}" for line in lines))
@@ -81,7 +81,7 @@ def test_two_transitions_are_compared_as_text_of_the_shell(cib: Path, report: Pa
     assert "-  * OFFLINE: [ beta ]\n+  * Online: [ alpha beta ]" in ran.out
 
 
-def test_the_logs_of_all_nodes_are_one_in_the_order_of_time(cib: Path, report: Path) -> None:
+def test_logs_of_all_nodes_are_merged_in_time_order(cib: Path, report: Path) -> None:
     out = run(cib, f"history source {report}", "history events").out.splitlines()
     assert [line.partition(" [")[0].partition("10:0")[2] for line in out] == [
         "0:30.000 alpha heartbeat[77] notice: beta is lost",
@@ -91,7 +91,7 @@ def test_the_logs_of_all_nodes_are_one_in_the_order_of_time(cib: Path, report: P
     ]
 
 
-def test_logs_are_narrowed_by_resource_node_time_and_expression(cib: Path, report: Path) -> None:
+def test_logs_are_filtered_by_resource_node_time_and_pattern(cib: Path, report: Path) -> None:
     source = f"history source {report}"
     about_db = run(cib, source, "history resource db").out
     assert [word in about_db for word in ("disk of db", "db_monitor_0", "db_start_0", "beta is lost")] == [
@@ -114,14 +114,14 @@ def test_a_transition_has_a_log_and_tags(cib: Path, report: Path) -> None:
     assert "10:01" not in ran.out
 
 
-def test_a_number_that_two_nodes_have_must_be_told_apart(cib: Path, report: Path) -> None:
+def test_ambiguous_transition_number_requires_a_node(cib: Path, report: Path) -> None:
     part(report, "beta").decided(300, BETA_IS_BACK)
     ran = run(cib, f"history source {report}", "history transition 0", "history transition beta:0")
     assert "'0' is ambiguous. Specify one of: alpha:pe-input-0, beta:pe-input-0" in ran.err
     assert ran.out.startswith("Transition 0 of beta, 2026-03-01 10:05:00: 2 s, complete\n")
 
 
-def test_what_does_not_exist_is_told_with_what_to_do(cib: Path, report: Path) -> None:
+def test_unknown_names_are_reported_with_advice(cib: Path, report: Path) -> None:
     lines = ("history source /nowhere", f"history source {report}", "history setnodes alpah", "history transition 9",
              "history limit foo", "history exclude (", "history session load x")  # fmt: skip
     err = run(cib, *lines).err
@@ -152,14 +152,14 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> PastNode:
     return node
 
 
-def test_what_report_has_made_is_a_source(cib: Path, tmp_path: Path, node: PastNode) -> None:
+def test_report_can_be_used_as_a_history_source(cib: Path, tmp_path: Path, node: PastNode) -> None:
     made = run(cib, f"report -S -M -f '2026-03-01 10:00' -t '2026-03-01 11:00' {tmp_path}/outage").out.strip()
     out = run(cib, f"history source {made}", "history transitions", "history info").out
     assert "2 s, complete: recover vip on alpha" in out
     assert f"\nNode {node.name}: 1 transitions, pe-input-0 to pe-input-0; log: " in out
 
 
-def test_a_node_that_was_no_dc_says_where_the_transitions_are(cib: Path, node: PastNode) -> None:
+def test_node_that_was_never_dc_explains_where_transitions_are_stored(cib: Path, node: PastNode) -> None:
     (node.inputs / "pe-input-0.bz2").unlink()
     for line in ("history transitions", "history transition"):
         assert "stored on the node that was DC; run 'crm report' to collect them" in run(cib, line).err
@@ -191,7 +191,7 @@ def test_only_the_time_frame_of_a_large_log_is_read(tmp_path: Path) -> None:
     assert part < whole / 5
 
 
-def test_rotated_and_packed_logs_and_lines_without_a_time_are_read(tmp_path: Path) -> None:
+def test_rotated_and_compressed_logs_and_lines_without_timestamps_are_read(tmp_path: Path) -> None:
     import gzip
 
     log = tmp_path / "ha-log"
@@ -229,13 +229,13 @@ def test_rotated_and_packed_logs_and_lines_without_a_time_are_read(tmp_path: Pat
         ("@1772359200", "2026-03-01 10:00:00"),
     ],
 )
-def test_times_are_read_as_people_write_them(text: str, meant: str) -> None:
+def test_common_time_formats_are_parsed(text: str, meant: str) -> None:
     now = int(BEGAN) + 7200
     assert show_time(parse_time(text, now, UTC), UTC) == meant
 
 
 @pytest.mark.parametrize("text", ["", "Feb 30", "soon", "25:00", "3 Foo", "13pm", "monday", "Feb 3 10:00 EST 2026"])
-def test_what_is_no_time_is_refused(text: str) -> None:
+def test_invalid_time_is_rejected(text: str) -> None:
     with pytest.raises(ValueFormatError):
         parse_time(text, int(BEGAN), UTC)
 
@@ -245,7 +245,7 @@ def test_every_command_has_an_example_that_names_it() -> None:
         assert command.example.split()[0] == command.name
 
 
-def test_a_transition_that_left_something_undone_is_not_called_complete(cib: Path, report: Path) -> None:
+def test_transition_with_unfinished_actions_is_not_shown_as_complete(cib: Path, report: Path) -> None:
     part(report, "gamma").decided(200, BETA_IS_BACK, undone=3)
     out = run(cib, f"history source {report}", "history setnodes gamma", "history transitions").out
     assert "2 s, incomplete, 3 actions were not run: " in out

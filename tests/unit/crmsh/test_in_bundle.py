@@ -1,4 +1,4 @@
-"""What the tools do for the inside of a bundle's container."""
+"""Tests for tools that are called from inside a bundle's container."""
 
 import pytest
 
@@ -37,7 +37,7 @@ def test_every_option_that_is_permitted_exists(tool, capsys):
         "crm_resource --validate", "crm_resource -r a -p ip -v 1", "crm_resource -r a -B",
     ],
 )  # fmt: skip
-def test_files_and_agents_of_the_host_are_out_of_reach(line, capsys, tmp_path):
+def test_host_files_and_agents_are_inaccessible(line, capsys, tmp_path):
     tool, *words = line.split()
     assert MAINS[tool](words) == 4
     assert "is not permitted in a bundle" in capsys.readouterr().err
@@ -56,7 +56,7 @@ def test_files_and_agents_of_the_host_are_out_of_reach(line, capsys, tmp_path):
         ("-n stonith-enabled -G", "", ""),
     ],
 )
-def test_the_node_is_the_bundles_unless_another_is_meant(words, target, node, monkeypatch):
+def test_node_defaults_to_the_bundle_node(words, target, node, monkeypatch):
     monkeypatch.setenv("OCF_RESKEY_CRM_meta_container_attribute_target", target)
     given = parse(crm_attribute.OPTIONS, words.split())
     bundle_restrictions.confine("crm_attribute", crm_attribute.OPTIONS, given, "b-0")

@@ -1,4 +1,4 @@
-"""`crm_resource --get-parameter` tells what counts for a resource, also where its clone or a default says it."""
+"""`crm_resource --get-parameter` prints the effective value, including one inherited from a clone or defaults."""
 
 import os
 import subprocess
@@ -61,13 +61,13 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(("words", "value"), ASKED)
-def test_the_value_that_counts_is_told(words: str, value: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_effective_value_is_printed(words: str, value: str, capsys: pytest.CaptureFixture[str]) -> None:
     code = crm_resource.main(["-r", *words.split()])
     assert (code, capsys.readouterr().out.strip()) == (0 if value else 105, value)
 
 
 @pytest.mark.skipif(not PACEMAKERS.exists(), reason="needs Debian's pacemaker-cli-utils")
-def test_pacemaker_tells_the_same() -> None:
+def test_pacemaker_prints_the_same_value() -> None:
     def told(words: str) -> str:
         command = [PACEMAKERS, "-r", *words.split()]
         return subprocess.run(command, env=os.environ, capture_output=True, text=True, check=True).stdout.strip()

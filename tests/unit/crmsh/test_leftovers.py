@@ -1,4 +1,4 @@
-"""What the status knows can be named and removed, although the configuration has it no more."""
+"""Orphaned resources and nodes, which exist only in the status section, can be queried and removed."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def cib(tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("name", ["db", "site", "counted", "scored", "failed", "ran", "ran:2"])
-def test_a_cleanup_may_name_whatever_is_configured_or_left(name: str) -> None:
+def test_cleanup_accepts_configured_and_orphaned_resources(name: str) -> None:
     check_resource(WorkingCopy.from_bytes(CIB.encode()), name)
 
 
@@ -50,7 +50,7 @@ def test_a_member_is_cleaned_up_with_its_group_or_clone_but_not_with_its_bundle(
     assert {name: cleanup_scope(copy, name) for name in whole} == whole
 
 
-def test_who_may_clean_up_only_a_member_gets_that() -> None:
+def test_cleanup_is_limited_to_the_member_that_the_acl_permits() -> None:
     def ask(name: str) -> Done:
         if name != "m":
             raise ClientError(exit_codes.INSUFFICIENT_PRIVILEGES, f"not {name}")
@@ -63,15 +63,13 @@ def test_who_may_clean_up_only_a_member_gets_that() -> None:
 
 
 @pytest.mark.parametrize(("name", "hint"), [("pingd", ""), ("rann", "; did you mean 'ran'?")])
-def test_anything_else_does_not_exist(name: str, hint: str) -> None:
+def test_cleanup_rejects_an_unknown_resource(name: str, hint: str) -> None:
     with pytest.raises(ActionError) as refused:
         check_resource(WorkingCopy.from_bytes(CIB.encode()), name)
     assert refused.value.text == f"resource '{name}' does not exist{hint}"
 
 
-def test_what_status_shows_of_a_deleted_resource_can_be_asked_for_by_name(
-    cib: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_orphaned_resource_can_be_queried_by_name(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CIB_file", str(cib))
     operation = (
         '<lrm_rsc_op id="ran_last_0" operation="stop" operation_key="ran_stop_0" interval="0" call-id="9" rc-code="1" '
@@ -85,11 +83,11 @@ def test_what_status_shows_of_a_deleted_resource_can_be_asked_for_by_name(
     assert crm_resource.main(["-W", "-r", "ran"]) == 0
 
 
-def test_a_cleanup_by_name_reaches_the_cluster_where_a_file_has_the_leftover(cib: Path) -> None:
+def test_cleanup_of_an_orphan_is_passed_to_the_cluster(cib: Path) -> None:
     assert "this command needs the running cluster" in run(cib, "resource cleanup ran").err
 
 
-def test_a_node_that_only_the_status_knows_is_removed(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_orphaned_node_can_be_removed(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert not run(cib, "node delete gone").failed
     assert cib.read_text().count("<node_state") == TWO_NODES.count("<node_state")
     cib.write_text(CIB)
@@ -98,7 +96,7 @@ def test_a_node_that_only_the_status_knows_is_removed(cib: Path, monkeypatch: py
     assert cib.read_text().count("<node_state") == TWO_NODES.count("<node_state")
 
 
-def test_health_says_nothing_of_the_fencing_of_a_node_that_was_removed() -> None:
+def test_health_ignores_the_fencing_of_a_removed_node() -> None:
     status = read_status(TWO_NODES.encode())
     status.fencing = [
         FencingView(name, "off", FencingState.FAILED, "alpha", "", "crmd", "", "", 5) for name in ("Beta", "gone")
@@ -107,7 +105,7 @@ def test_health_says_nothing_of_the_fencing_of_a_node_that_was_removed() -> None
     assert told == ["fencing of Beta has failed (no reason was reported)"]
 
 
-def test_a_node_that_nothing_knows_is_refused(cib: Path) -> None:
+def test_unknown_node_is_rejected(cib: Path) -> None:
     refused = run(cib, "node delete nobody")
     assert refused.failed
     assert "node 'nobody' is not known" in refused.err

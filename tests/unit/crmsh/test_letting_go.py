@@ -1,4 +1,4 @@
-"""A change that leaves out what runs is asked about, whichever command makes it."""
+"""Every command that removes running resources from the configuration requires confirmation."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def without_vip(cib: Path) -> Path:
 
 
 @pytest.mark.parametrize("method", ["replace", "push"])
-def test_a_load_that_leaves_out_what_runs_needs_force(cib: Path, method: str) -> None:
+def test_load_that_omits_running_resources_requires_force(cib: Path, method: str) -> None:
     file = without_vip(cib)
     refused = on_cluster(cib, f"configure load {method} {file}")
     assert refused.failed
@@ -66,7 +66,7 @@ def test_a_load_that_leaves_out_what_runs_needs_force(cib: Path, method: str) ->
     assert 'primitive id="vip"' not in forced.cib
 
 
-def test_so_do_erase_and_an_xml_document(cib: Path) -> None:
+def test_erase_and_xml_load_require_force(cib: Path) -> None:
     erased = on_cluster(cib, "configure", "erase", NO_FENCING, "commit")
     assert "vip, web are running but not in the new configuration" in erased.err
     assert cib.read_text() == TWO_NODES
@@ -76,24 +76,24 @@ def test_so_do_erase_and_an_xml_document(cib: Path) -> None:
     assert cib.read_text() == TWO_NODES
 
 
-def test_what_comes_back_before_the_commit_is_no_matter(cib: Path) -> None:
+def test_resource_restored_before_the_commit_needs_no_confirmation(cib: Path) -> None:
     file = cib.with_name("same.crm")
     file.write_text(run(cib, "configure show").out)
     assert not on_cluster(cib, "configure", "erase", f"load update {file}", "commit").failed
 
 
-def test_who_deletes_by_name_and_by_force_is_not_asked_again(cib: Path) -> None:
+def test_forced_delete_needs_no_second_confirmation(cib: Path) -> None:
     ran = on_cluster(cib, "configure", "delete --force vip", "commit")
     assert not ran.failed
     assert 'primitive id="vip"' not in ran.cib
 
 
-def test_a_file_stops_nothing(cib: Path) -> None:
+def test_cib_file_needs_no_confirmation(cib: Path) -> None:
     assert not run(cib, "configure", "erase", NO_FENCING, "commit").failed
 
 
 @pytest.mark.parametrize(("answer", "committed"), [("n", False), ("y", True)])
-def test_a_person_is_asked_once(cib: Path, answer: str, committed: bool) -> None:
+def test_confirmation_is_requested_once(cib: Path, answer: str, committed: bool) -> None:
     questions: list[str] = []
 
     def ask(question: str) -> str:
@@ -111,7 +111,7 @@ def test_a_person_is_asked_once(cib: Path, answer: str, committed: bool) -> None
     leave_all(session)
 
 
-def test_stopped_resources_and_those_that_stay_are_not_named(cib: Path) -> None:
+def test_stopped_and_retained_resources_are_not_listed(cib: Path) -> None:
     before = parse_xml(TWO_NODES.encode())
     assert removed_running_primitives(before, before) == []
     assert "db" not in removed_running_primitives(before, parse_xml(b"<configuration/>"))
@@ -125,7 +125,7 @@ def test_stopped_resources_and_those_that_stay_are_not_named(cib: Path) -> None:
         ((NO_FENCING, "property stop-orphan-resources=false"), "because of stop-removed-resources=false"),
     ],
 )
-def test_what_the_new_configuration_would_not_stop_is_told_also_to_who_forces(cib: Path, lines, cause: str) -> None:
+def test_resources_left_running_are_reported_even_with_force(cib: Path, lines, cause: str) -> None:
     told = f"vip, web are not in the new configuration but will keep running {cause}"
     refused = on_cluster(cib, "configure", "erase", *lines, "commit")
     assert (refused.cib, told in refused.err, "will stop" in refused.err) == (TWO_NODES, bool(lines), False)
@@ -159,7 +159,7 @@ LEFT = f"{ALL} are not in the new configuration but will keep running"
     ],
 )
 @pytest.mark.parametrize("way", ["configure", "shadow"])
-def test_the_question_tells_what_the_policy_engine_decides(
+def test_prompt_matches_the_schedulers_decision(
     cib: Path, monkeypatch: pytest.MonkeyPatch, way: str, line: str, told: str
 ) -> None:
     cib.write_text(re.sub(r'<node_state id="beta".*', DB_ON_BETA, TWO_NODES))

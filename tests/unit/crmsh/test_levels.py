@@ -1,4 +1,4 @@
-"""The resource, node, maintenance and cib levels on a file."""
+"""Tests for the `resource`, `node`, `maintenance` and `cib` levels on a CIB file."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def cib(tmp_path: Path) -> Path:
     return path
 
 
-def test_stopping_a_group_clears_what_contradicts_it_in_its_members(cib: Path) -> None:
+def test_stopping_a_group_clears_conflicting_target_roles_of_members(cib: Path) -> None:
     run(cib, "resource meta vip set target-role Started")
     ran = run(cib, "resource stop site", "configure show site vip")
     assert "target-role=Started of 'vip' was removed because it conflicts with the value for 'site'" in ran.err
@@ -36,14 +36,14 @@ def test_stopping_a_group_clears_what_contradicts_it_in_its_members(cib: Path) -
     assert "Started" not in ran.out
 
 
-def test_moving_makes_a_preference_and_says_how_to_remove_it(cib: Path) -> None:
+def test_move_creates_a_constraint_and_explains_how_to_remove_it(cib: Path) -> None:
     ran = run(cib, "resource move db beta", "configure show cli-prefer-db")
     assert ran.out == "location cli-prefer-db db role=Started inf: beta\n"
     assert "To remove the constraint, run 'crm resource clear db'" in ran.err
     assert "cli-prefer-db was removed" in run(cib, "resource clear db").err
 
 
-def test_what_is_left_of_a_move_is_told_with_the_status(cib: Path) -> None:
+def test_status_shows_leftover_move_constraints(cib: Path) -> None:
     run(cib, "resource move site beta --keep")
     for line in ("status", "resource status"):
         assert "which may move the resource: run 'crm resource clear site'" in run(cib, line).err
@@ -52,7 +52,7 @@ def test_what_is_left_of_a_move_is_told_with_the_status(cib: Path) -> None:
     assert not run(cib, "status").err
 
 
-def test_moving_without_a_node_bans_the_one_where_it_runs(cib: Path) -> None:
+def test_move_without_a_target_bans_the_current_node(cib: Path) -> None:
     assert "cli-ban-site-on-alpha" in run(cib, "resource move site").cib
     assert "is running on no node: specify the node" in run(cib, "resource move db").err
 
@@ -62,12 +62,12 @@ def test_a_ban_can_have_a_lifetime(cib: Path) -> None:
     assert text.startswith("location cli-ban-db-on-alpha db role=Started \\\n\trule -inf: #uname eq alpha and date lt ")
 
 
-def test_moving_to_where_it_runs_already_is_refused(cib: Path) -> None:
+def test_move_to_the_current_node_is_rejected(cib: Path) -> None:
     assert "'site' is already running on alpha" in run(cib, "resource move site alpha").err
 
 
 @pytest.mark.parametrize("line", ["resource meta dbb show x", "resource param dbb set a b", "resource promote dbb"])
-def test_every_command_names_a_resource_that_does_not_exist(cib: Path, line: str) -> None:
+def test_every_command_reports_an_unknown_resource(cib: Path, line: str) -> None:
     assert "resource 'dbb' does not exist; did you mean 'db'?" in run(cib, line).err
 
 
@@ -78,13 +78,13 @@ def test_a_meta_value_that_the_cluster_would_ignore_is_refused_unless_forced(cib
     assert "Stoped" in run(cib, "resource meta db set target-role Stoped", force=True).cib
 
 
-def test_locate_answers_on_standard_output_and_tells_the_rest_on_standard_error(cib: Path) -> None:
+def test_locate_separates_results_from_diagnostics(cib: Path) -> None:
     ran = run(cib, "resource locate vip", "resource locate db")
     assert ran.out == "resource vip is running on: alpha \n"
     assert "resource db is NOT running" in ran.err
 
 
-def test_an_unknown_resource_or_node_is_named_with_the_nearest_one(cib: Path) -> None:
+def test_unknown_resource_or_node_gets_a_suggestion(cib: Path) -> None:
     assert "resource 'viq' does not exist; did you mean 'vip'?" in run(cib, "resource stop viq").err
     assert "node 'alpa' is not known; did you mean 'alpha'?" in run(cib, "node standby alpa").err
     assert "node 'gamma' is not known" in run(cib, "resource move db gamma").err
@@ -134,7 +134,7 @@ def test_fail_counts_of_a_cloned_group_are_those_of_its_members(cib: Path, forge
     assert "fail-count-m" not in run(cib, f"resource failcount outer {forgetting}").cib
 
 
-def test_a_fail_count_that_is_set_is_the_one_that_counts(cib: Path) -> None:
+def test_set_fail_count_becomes_the_effective_value(cib: Path) -> None:
     def shown(words: str) -> str:
         assert run(cib, f"resource failcount vip set alpha {words}").err == ""
         return run(cib, "resource failcount vip show alpha").out
@@ -148,16 +148,16 @@ def test_a_fail_count_that_is_set_is_the_one_that_counts(cib: Path) -> None:
     assert shown("0") == "scope=status name=fail-count-vip value=0\n"
 
 
-def test_what_needs_the_running_cluster_says_so_for_a_file(cib: Path) -> None:
+def test_live_only_commands_reject_a_cib_file(cib: Path) -> None:
     assert "this command needs the running cluster" in run(cib, "resource cleanup vip").err
     assert "this command needs the running cluster" in run(cib, "node fence beta", force=True).err
 
 
-def test_dangerous_commands_do_nothing_where_nobody_can_be_asked(cib: Path) -> None:
+def test_dangerous_commands_do_nothing_without_confirmation(cib: Path) -> None:
     assert "was not fenced: confirm at the prompt, or use -F" in run(cib, "node fence beta").err
 
 
-def test_help_is_there_for_every_level_command_and_kind_of_object(cib: Path) -> None:
+def test_help_covers_every_level_command_and_object_type(cib: Path) -> None:
     for name in LEVEL.below:
         level = level_below(LEVEL, name)
         assert level is not None
@@ -183,7 +183,7 @@ class Running(FileBackend):
         return cast(Client, SimpleNamespace(state=lambda: state))
 
 
-def test_a_vote_for_a_node_that_is_not_there_yet_is_refused_with_what_to_do_first(cib: Path) -> None:
+def test_adding_an_absent_voter_is_refused_with_advice(cib: Path) -> None:
     away, here = Running(cib, "alpha", "beta"), Running(cib, "alpha", "beta", "gamma")
     ran = run(cib, "node add gamma", backend=away)
     assert "gamma is not in the cluster yet: start heartbeat there first" in ran.err
@@ -196,7 +196,7 @@ def test_a_vote_for_a_node_that_is_not_there_yet_is_refused_with_what_to_do_firs
     assert ran.err.strip() == "INFO: gamma: added to the node list, with a vote"
 
 
-def test_what_lost_is_listed_with_its_file_and_how_to_restore_it(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_diverged_cib_is_listed_with_its_file_and_restore_command(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lost = Divergence("/cib/kept-1.xml", (0, 4, 0), "d", "the cluster continues from version 0.5.0", 0)
     kept = [lost]
     client = cast(Client, SimpleNamespace(divergences=lambda: tuple(kept)))
@@ -240,14 +240,14 @@ def test_a_line_that_fails_leaves_the_session_at_the_level_where_it_was(cib: Pat
     assert ran.out.startswith("primitive vip")
 
 
-def test_operations_of_a_resource_are_those_that_ran_and_count(cib: Path) -> None:
+def test_operations_lists_the_effective_history_of_a_resource(cib: Path) -> None:
     ran = run(cib, "resource operations vip")
     assert "vip_monitor_10000 (node=" in ran.out
     assert "db_" not in ran.out
     assert "resource 'vp' does not exist; did you mean 'vip'?" in run(cib, "resource operations vp").err
 
 
-def test_a_ticket_that_is_forced_is_granted_revoked_and_forgotten(cib: Path) -> None:
+def test_ticket_is_granted_revoked_and_deleted_with_force(cib: Path) -> None:
     ran = run(cib, "site ticket grant db", "site ticket show db", "site ticket time db", force=True)
     assert ran.out.startswith("ticket db is granted\nticket db last time granted on ")
     ran = run(cib, "site ticket delete db")
@@ -269,18 +269,18 @@ def test_a_changed_status_is_saved_beside_a_configuration_and_loaded_again(cib: 
 
 
 @pytest.mark.parametrize("line", ["node attribute alpha set x a\x00b", "configure primitive x Dummy fake=\x01\ud800"])
-def test_what_no_document_can_hold_is_refused(cib: Path, line: str) -> None:
+def test_input_that_is_invalid_in_xml_is_rejected(cib: Path, line: str) -> None:
     ran = run(cib, line)
     assert "invalid input: the input contains a control character or invalid UTF-8" in ran.err
     assert ran.cib == TWO_NODES
 
 
-def test_the_short_name_of_a_host_finds_its_long_one(cib: Path) -> None:
+def test_short_host_name_matches_the_fully_qualified_name(cib: Path) -> None:
     cib.write_text(TWO_NODES.replace("beta", "beta.example.com"))
     assert "node 'beta' is not known; did you mean 'beta.example.com'?" in run(cib, "node standby beta").err
 
 
-def test_status_shows_what_does_not_run_unless_something_else_is_asked_for(cib: Path) -> None:
+def test_status_shows_inactive_resources_by_default(cib: Path) -> None:
     assert "db\t(ocf:heartbeat:Dummy):\t Stopped" in run(cib, "status").out
     assert "Stopped" not in run(cib, "status bynode").out
 
@@ -292,7 +292,7 @@ class WithCluster(FileBackend):
         return cast(Client, None)
 
 
-def test_what_the_cluster_leaves_alone_is_said_and_not_restarted(cib: Path) -> None:
+def test_unmanaged_resource_is_reported_and_not_restarted(cib: Path) -> None:
     run(cib, "resource unmanage web")
     assert (
         "'web' will not stop now: it is unmanaged until you run 'crm resource manage web'"

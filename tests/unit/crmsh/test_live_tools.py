@@ -1,4 +1,4 @@
-"""`cibadmin` and `crm_attribute` on a running cluster say and do what they do on a file."""
+"""`cibadmin` and `crm_attribute` behave the same on a running cluster as on a CIB file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What of a picture fits on a terminal."""
+"""Tests for fitting the live status display to the terminal."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from crmsh.tools.crm_mon_live import draw, fitting
 from ipc.module_command import module_command
 
 
-def test_what_fits_is_shown_as_it_is() -> None:
+def test_output_that_fits_is_unchanged() -> None:
     assert fitting(["a", "b"], 10, 3) == ["a", "b"]
 
 
@@ -23,13 +23,13 @@ def test_a_line_that_wraps_takes_several_rows() -> None:
     assert fitting(lines, 10, 5) == ["x" * 25, "… 2 more lines: crm_mon -1 shows all"]
 
 
-def test_colours_take_no_room_and_tabs_do() -> None:
+def test_colour_codes_have_no_width_but_tabs_do() -> None:
     assert fitting(["\x1b[31;1mOFFLINE\x1b[0m", "b"], 7, 3) == ["\x1b[31;1mOFFLINE\x1b[0m", "b"]
     assert fitting(["a\tb", "c"], 8, 3) == ["… 2 more lines: crm_mon -1 shows all"]
 
 
 @pytest.mark.parametrize(("rows", "columns"), [(0, 0), (0, 10), (3, 0), (1, 1)])
-def test_a_terminal_that_does_not_know_its_size_shows_a_usual_one(rows: int, columns: int) -> None:
+def test_unknown_terminal_size_uses_a_default(rows: int, columns: int) -> None:
     terminal, shown = pty.openpty()
     termios.tcsetwinsize(shown, (rows, columns))
     with os.fdopen(shown, "w") as out:
@@ -39,7 +39,7 @@ def test_a_terminal_that_does_not_know_its_size_shows_a_usual_one(rows: int, col
     assert ("second" in seen) == (rows != 1)
 
 
-def test_a_terminal_that_got_another_size_is_drawn_anew() -> None:
+def test_resized_terminal_is_redrawn() -> None:
     """In a process of its own: where other threads take signals, too, it may go to them and be lost."""
     program = (
         "import os, signal, threading\nfrom crmsh.tools.crm_mon_live import _on_resize\ntold = threading.Event()\n"

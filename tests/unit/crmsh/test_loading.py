@@ -1,4 +1,4 @@
-"""Loading texts as people have them: from manuals, pages and older clusters, short and long."""
+"""Tests for loading configuration text copied from manuals, web pages and older clusters."""
 
 from __future__ import annotations
 
@@ -32,36 +32,36 @@ def load(folder: Path, text: str) -> Ran:
         ("primitive d Dummy \\ # one\n", "(a backslash continues a line only if it is the last character)"),
     ],
 )
-def test_a_text_is_refused_at_the_line_that_is_wrong(tmp_path: Path, text: str, said: str) -> None:
+def test_error_names_the_invalid_line(tmp_path: Path, text: str, said: str) -> None:
     ran = load(tmp_path, text)
     assert said in ran.err
     assert ran.cib == TWO_NODES
 
 
-def test_attributes_of_an_operation_may_stand_behind_its_parameters(tmp_path: Path) -> None:
+def test_operation_attributes_may_follow_its_parameters(tmp_path: Path) -> None:
     """As manual pages of agents have them."""
     ran = load(tmp_path, "primitive d Dummy op monitor depth=0 timeout=30 interval=20\n")
     assert "op monitor timeout=30 interval=20 \\\n\top_params depth=0" in ran.out
 
 
-def test_a_type_that_lines_leave_out_stays_where_it_was_written(tmp_path: Path) -> None:
+def test_explicit_default_type_is_preserved(tmp_path: Path) -> None:
     text = "location l db rule site string:eq main\n"
     before = load(tmp_path, text).cib
     saved = tmp_path / "saved"
     assert run(tmp_path / "cib.xml", f"configure save {saved}", f"configure load replace {saved}").cib == before
 
 
-def test_a_value_that_was_to_be_filled_in_is_told(tmp_path: Path) -> None:
+def test_placeholder_value_is_reported(tmp_path: Path) -> None:
     ran = load(tmp_path, "primitive d Dummy params state=<your_file>\n")
     assert "state of 'd' is the placeholder <your_file>: replace it with the real value" in ran.err
 
 
-def test_an_option_is_known_by_its_former_name(tmp_path: Path) -> None:
+def test_legacy_option_name_is_recognised(tmp_path: Path) -> None:
     ran = load(tmp_path, "property crmd-transition-delay=2s\n")
     assert "crmd-transition-delay" not in ran.err
 
 
-def test_many_objects_are_loaded_with_as_few_searches_as_few(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_search_count_does_not_grow_with_the_number_of_objects(monkeypatch: pytest.MonkeyPatch) -> None:
     searches: list[str] = []
     monkeypatch.setattr(working_copy, "objects_of", lambda root: searches.append("") or objects_of(root))
     counts = set()

@@ -1,4 +1,4 @@
-"""What `cibadmin` says of a cluster's members, for programs of all ages."""
+"""`cibadmin` presents membership timestamps as the legacy keywords that older clients expect."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ CIB = b"""<cib><configuration/><status>
 <node_state id="far" uname="far" remote_node="true" in_ccm="true"/></status></cib>"""
 
 
-def test_times_become_the_words_but_for_a_node_that_is_waited_for() -> None:
+def test_timestamps_become_keywords_except_for_a_pending_node() -> None:
     cib = parse_xml(CIB)
     convert_timestamps(cib)
     assert [(state.get("in_ccm"), state.get("crmd")) for state in cib.iter("node_state")] == [
@@ -24,7 +24,7 @@ def test_times_become_the_words_but_for_a_node_that_is_waited_for() -> None:
 
 
 @pytest.mark.parametrize(("path", "found"), [("[@crmd='online']", b"alpha"), ("[@in_ccm='false']", b"beta")])
-def test_an_xpath_finds_the_words(path: str, found: bytes) -> None:
+def test_xpath_matches_the_legacy_keywords(path: str, found: bytes) -> None:
     asked = Request("query", xpath=f"//node_state{path}")
     assert needs_conversion(asked)
     assert found in search(CIB, asked)

@@ -1,4 +1,4 @@
-"""The shell's files with umask 000, and files that somebody has opened to others."""
+"""Tests for the permissions of the shell's files under umask 000, and for world-writable settings files."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def open_places(top: Path) -> list[str]:
     return [str(path.relative_to(top)) for path in top.rglob("*") if path.lstat().st_mode & too_much]
 
 
-def test_nothing_that_the_shell_makes_can_be_changed_by_others(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_created_files_are_not_writable_by_other_users(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stdin", open(os.devnull))  # noqa: SIM115 - as long as the test
     for line in (
         "cluster remote enable",
@@ -55,7 +55,7 @@ def test_nothing_that_the_shell_makes_can_be_changed_by_others(home: Path, monke
     assert (home / "state/secrets").stat().st_mode & 0o777 == 0o700
 
 
-def test_directories_that_were_open_to_others_are_closed(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_permissive_directory_modes_are_restricted(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for place in ("ha.d/remote", "state/secrets/db"):
         (home / place).mkdir(parents=True)
     (home / "ha.d").chmod(0o755)
@@ -65,7 +65,7 @@ def test_directories_that_were_open_to_others_are_closed(home: Path, monkeypatch
     assert open_places(home) == []
 
 
-def test_each_tool_that_writes_a_whole_document_writes_it_for_its_user_alone(home: Path) -> None:
+def test_tools_write_cib_files_with_owner_only_access(home: Path) -> None:
     cib = str(home / "cib.xml")
     written = ["-I", str(home / "in"), "-O", str(home / "out"), "-G", str(home / "g")]
     assert crm_simulate.main(["-S", "-x", cib, *written]) == 0
@@ -75,9 +75,7 @@ def test_each_tool_that_writes_a_whole_document_writes_it_for_its_user_alone(hom
     assert [(home / name).stat().st_mode & 0o777 for name in names] == [0o600] * 5
 
 
-def test_files_that_name_programs_are_not_used_where_others_can_write_them(
-    home: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_world_writable_files_that_name_programs_are_ignored(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     place = home / "config/crm"
     place.mkdir(parents=True, mode=0o755)
     (place / "rc").write_text("resource stop db\n")

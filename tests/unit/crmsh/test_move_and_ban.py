@@ -1,4 +1,4 @@
-"""A move takes plain arguments and gives values; what it made goes once the resource would stay without it."""
+"""Tests for move, ban and cleanup, including the removal of move constraints that are no longer needed."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def cluster(tmp_path: Path) -> Cluster:
     return Cluster(path)
 
 
-def test_a_move_says_which_constraint_it_made_and_what_removes_it(cluster: Cluster) -> None:
+def test_move_reports_its_constraint_and_the_command_to_remove_it(cluster: Cluster) -> None:
     moved = edit(cluster, lambda copy: move(copy, "db", "beta"))
     assert moved == Constrained("db", "cli-prefer-db")
     assert (moved.remedy.action, moved.remedy.arguments) == ("crm resource clear", ("db",))
@@ -52,19 +52,19 @@ def test_a_lifetime_is_a_duration_or_a_date(lifetime: str, end: str) -> None:
     assert lifetime_end(lifetime, datetime.datetime(2026, 1, 5, 10, tzinfo=datetime.UTC)) == end
 
 
-def test_what_runs_nowhere_can_not_be_moved_away(cluster: Cluster) -> None:
+def test_stopped_resource_cannot_be_moved_without_a_target(cluster: Cluster) -> None:
     with pytest.raises(ActionError, match="'db' is running on no node: specify the node to ban it from"):
         edit(cluster, lambda copy: ban_from_node(copy, "db"))
 
 
-def test_a_constraint_that_changes_nothing_any_more_is_taken_back(cluster: Cluster) -> None:
+def test_redundant_move_constraint_is_removed(cluster: Cluster) -> None:
     edit(cluster, lambda copy: move(copy, "db", "beta"))
     settled = finish_move(cluster, "db", lambda told: None)
     assert not settled.is_held
     assert b"cli-prefer-db" not in cluster.read()
 
 
-def test_a_move_that_would_not_get_there_is_refused_with_the_reason(cluster: Cluster) -> None:
+def test_move_to_an_ineligible_node_is_rejected_with_a_reason(cluster: Cluster) -> None:
     def change(copy: WorkingCopy, node: str) -> None:
         check_move(copy, move(copy, "vip", node), node)
 
@@ -76,7 +76,7 @@ def test_a_move_that_would_not_get_there_is_refused_with_the_reason(cluster: Clu
     assert cluster.read() == before
 
 
-def test_commands_whose_effect_did_not_come_end_with_an_error(tmp_path: Path) -> None:
+def test_command_fails_if_it_does_not_take_effect(tmp_path: Path) -> None:
     """Nothing starts here, whatever is asked for."""
     path = tmp_path / "cib.xml"
     off, on = 'in_ccm="false" crmd="offline" join="down" expected="down"', 'in_ccm="true" crmd="online" join="member"'
@@ -91,7 +91,7 @@ def test_commands_whose_effect_did_not_come_end_with_an_error(tmp_path: Path) ->
     assert "ERROR: 'db' does not run after its restart: db will start on beta because" in told.getvalue()
 
 
-def test_a_ban_that_has_to_stay_becomes_a_preference_which_lets_it_run_elsewhere_when_its_node_fails(
+def test_required_ban_becomes_a_preference_that_allows_failover(
     tmp_path: Path,
 ) -> None:
     """db would rather run on beta, which is up."""
@@ -111,7 +111,7 @@ def test_a_ban_that_has_to_stay_becomes_a_preference_which_lets_it_run_elsewhere
     assert b'id="cli-prefer-db" rsc="db" role="Started" node="alpha"' in cluster.read()
 
 
-def test_a_cleanup_of_a_member_is_one_of_its_group_unless_it_is_forced(
+def test_cleanup_of_a_member_covers_its_group_unless_forced(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     asked = []
@@ -134,7 +134,7 @@ def test_a_cleanup_of_a_member_is_one_of_its_group_unless_it_is_forced(
     assert capsys.readouterr().out.splitlines() == [f"Cleaned up {name} on alpha" for name in ("vip", "web", "web")]
 
 
-def test_a_cleanup_waits_for_what_is_under_way_as_long_as_that_may_take(tmp_path: Path) -> None:
+def test_cleanup_waits_for_pending_operations_up_to_their_timeout(tmp_path: Path) -> None:
     class Cleaning(Cluster):
         limits: ClassVar[list[int]] = []
 

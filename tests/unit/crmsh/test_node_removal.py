@@ -1,4 +1,4 @@
-"""`crm cluster remove`: what is done on the node that goes, on those that stay, and when nothing is done."""
+"""Tests for the effect of `crm cluster remove` on the removed node and on the remaining nodes."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_a_removed_node_is_stopped_and_known_to_nobody_any_more(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_removed_node_is_stopped_and_deleted_on_all_nodes(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     root = cib.parent
     other_machines(root, root / "ha.d", monkeypatch, programs={"heartbeat": HEARTBEAT})
     ran = run(cib, "cluster remove beta -y")
@@ -49,9 +49,7 @@ def test_a_node_that_does_not_stop_is_not_removed(cib: Path, monkeypatch: pytest
     assert 'uname="gamma"' in ran.cib
 
 
-def test_a_node_that_is_gone_is_removed_by_force_with_what_is_to_be_done(
-    cib: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_forced_removal_of_an_unreachable_node_prints_instructions(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     root = cib.parent
     other_machines(root, root / "ha.d", monkeypatch, refusing="beta", programs={"heartbeat": HEARTBEAT})
     ran = run(cib, "cluster remove -y beta")
@@ -64,7 +62,9 @@ def test_a_node_that_is_gone_is_removed_by_force_with_what_is_to_be_done(
     assert (root / "alpha/ha.d/ha.cf").read_text() == "node alpha gamma\nbcast eth0\n"
 
 
-def test_a_member_that_cannot_be_stopped_stays_even_by_force(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_member_that_cannot_be_stopped_is_not_removed_even_with_force(
+    cib: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It would go on running what the others start."""
     other_machines(cib.parent, cib.parent / "ha.d", monkeypatch, refusing="alpha")
     ran = run(cib, "cluster remove --force alpha")
@@ -72,7 +72,7 @@ def test_a_member_that_cannot_be_stopped_stays_even_by_force(cib: Path, monkeypa
     assert 'uname="alpha"' in ran.cib
 
 
-def test_who_could_not_be_told_is_named(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nodes_that_could_not_be_updated_are_reported(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     root = cib.parent
     other_machines(root, root / "ha.d", monkeypatch, refusing="gamma", programs={"heartbeat": HEARTBEAT})
     ran = run(cib, "cluster remove -y beta")

@@ -1,4 +1,4 @@
-"""What Pacekeeper does not run: told by the checks, shown as not run, and simulated as the cluster decides."""
+"""Tests for unsupported resource classes in configuration checks, status output and simulation."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ JOB = "job is not run: Pacekeeper does not support the resource class upstart"
 NOTES = [JOB, "unit is not run: Pacekeeper does not support the resource class nagios"]
 
 
-def test_the_checks_of_a_configuration_warn_of_each() -> None:
+def test_checks_warn_about_each_unsupported_resource() -> None:
     told = [report for report in verify_cib(CIB.encode()) if report.code == "resource.not-run"]
     assert {report.severity for report in told} == {"warning"}
     assert sorted(report.text for report in told) == sorted(
@@ -39,7 +39,7 @@ def test_the_checks_of_a_configuration_warn_of_each() -> None:
     )
 
 
-def test_the_status_shows_them_as_not_run() -> None:
+def test_status_marks_unsupported_resources() -> None:
     status = read_status(CIB.encode())
     text = render_text(status, ShowOptions(inactive=True))
     assert "* job\t(upstart:cron):\t Stopped (not run)\n" in text
@@ -48,7 +48,7 @@ def test_the_status_shows_them_as_not_run() -> None:
     assert status.advice == NOTES
 
 
-def test_the_status_as_xml_has_them_as_what_nobody_manages() -> None:
+def test_xml_status_shows_unsupported_resources_as_unmanaged() -> None:
     answer = XmlTag("answer")
     add_status(answer, read_status(CIB.encode()), ShowOptions(sections={"resources"}, inactive=True))
     resources = etree.fromstring("\n".join(answer.lines()))[0]
@@ -57,13 +57,13 @@ def test_the_status_as_xml_has_them_as_what_nobody_manages() -> None:
     ]  # fmt: skip
 
 
-def test_health_tells_each_once_as_a_risk() -> None:
+def test_health_reports_each_unsupported_resource_once_as_a_risk() -> None:
     found = findings(read_status(CIB.encode()), verify_cib(CIB.encode()), [])
     about = [finding for finding in found if JOB in finding.text or "job is not running" in finding.text]
     assert [finding.level for finding in about] == ["risk"]
 
 
-def test_plans_and_explanations_are_those_of_the_cluster() -> None:
+def test_plans_and_explanations_match_cluster_behaviour() -> None:
     assert plan_of(CIB.encode()) == ["will start vm on n1", *(f"note: {note}" for note in NOTES)]
     why = explanation_of(CIB.encode(), "job")[0]
     assert why == "job is stopped because Pacekeeper does not support the resource class upstart."
@@ -79,7 +79,7 @@ def test_a_file_is_simulated_as_pacemaker_does_unless_asked_otherwise(
     assert ("Stopped (not run)" in capsys.readouterr().out) is is_kept
 
 
-def test_without_a_file_the_decision_is_that_of_the_cluster(
+def test_live_simulation_matches_cluster_behaviour(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "cib.xml"
@@ -90,7 +90,7 @@ def test_without_a_file_the_decision_is_that_of_the_cluster(
         assert ("Stopped (not run)" in capsys.readouterr().out) is is_kept
 
 
-def test_why_it_does_not_run_is_told_and_not_that_somebody_unmanaged_it(
+def test_reason_is_the_unsupported_class_and_not_is_managed(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "cib.xml"
@@ -100,7 +100,7 @@ def test_why_it_does_not_run_is_told_and_not_that_somebody_unmanaged_it(
     assert capsys.readouterr().out == f"Resource job is not running\n  * {JOB}\n"
 
 
-def test_a_bundle_is_deleted_with_what_ran_in_its_containers(tmp_path: Path) -> None:
+def test_bundle_is_deleted_with_its_primitive(tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     inside = '<primitive id="inside" class="ocf" provider="heartbeat" type="apache"/>'
     box = f'<bundle id="box"><podman image="web:1" replicas="2"/>{inside}</bundle></resources>'

@@ -1,4 +1,4 @@
-"""A command parses the CIB once and writes it once at most, and each line of a long text costs the same."""
+"""A command parses and writes the CIB at most once, and the cost per input line is constant."""
 
 import cProfile
 import io
@@ -45,7 +45,7 @@ def cib(tmp_path):
 
 
 @pytest.mark.parametrize("line", [*LOOKING, *CHANGING])
-def test_a_command_turns_the_document_over_once(cib, monkeypatch, line):
+def test_command_parses_and_writes_the_cib_at_most_once(cib, monkeypatch, line):
     parsed, written = [], []
     parse, write = etree.fromstring, etree.tostring
 
@@ -83,7 +83,7 @@ def lines_of(services):
         yield f"tag tag{n} a{n} b{n}"
 
 
-def test_a_typed_line_costs_the_same_however_many_came_before(cib):
+def test_cost_per_line_does_not_grow_with_earlier_lines(cib):
     def calls(services):
         session, profile = session_on(cib), cProfile.Profile()
         assert run_line(session, "configure")

@@ -1,4 +1,4 @@
-"""Options of the shell: the file that keeps them, and that each one is in force."""
+"""Tests for storing and applying the shell's preferences."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def shell(cib: Path, conf: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest
     return call
 
 
-def test_a_single_command_keeps_an_option_beside_what_else_the_file_has(shell: Shell, conf: Path) -> None:
+def test_single_command_saves_an_option_and_preserves_the_rest_of_the_file(shell: Shell, conf: Path) -> None:
     conf.parent.mkdir(parents=True)
     conf.write_text("# mine\n[core]\ndebug = false\nwait = true\n\n[report]\ncompress = yes\n")
     assert shell("options", "wait", "off")[0] == 0
@@ -68,14 +68,14 @@ def test_a_single_command_keeps_an_option_beside_what_else_the_file_has(shell: S
     assert conf.read_text() == text.replace("wait = no\n", "").replace("style = plain\n", "")
 
 
-def test_in_a_session_an_option_holds_until_its_end_unless_it_is_saved(shell: Shell, conf: Path) -> None:
+def test_option_lasts_for_one_session_unless_saved(shell: Shell, conf: Path) -> None:
     shell(stdin="options sort-elements no\n")
     assert not conf.exists()
     shell(stdin="options\nsort-elements no\nsave\n")
     assert conf.read_text() == "[core]\nsort_elements = no\n"
 
 
-def test_a_value_that_makes_no_sense_is_told_and_not_taken(shell: Shell, conf: Path) -> None:
+def test_invalid_value_is_rejected(shell: Shell, conf: Path) -> None:
     status, _, err = shell("options", "check-mode", "lax")
     assert status == 1
     assert "check-mode: 'lax' is not one of strict, relaxed" in err
@@ -86,7 +86,7 @@ def test_a_value_that_makes_no_sense_is_told_and_not_taken(shell: Shell, conf: P
     assert shell("--opt", "core.wait=perhaps", "options", "show")[0] == 2
 
 
-def test_all_options_have_good_defaults() -> None:
+def test_all_defaults_are_valid() -> None:
     for name, preference in PREFERENCES.items():
         assert not preference.default or checked(name, preference.default) == preference.default
 
@@ -106,13 +106,13 @@ def test_objects_are_shown_in_the_order_of_the_cib_on_request(shell: Shell) -> N
     assert unsorted.index("primitive db") < unsorted.index("primitive a ")
 
 
-def test_without_add_quotes_arguments_are_split_at_blanks(shell: Shell) -> None:
+def test_without_add_quotes_arguments_are_split_at_spaces(shell: Shell) -> None:
     words = "configure", "show", "vip web"
     assert shell(*words)[0] == 1
     assert shell("--opt", "add-quotes=no", *words)[0] == 0
 
 
-def test_an_operator_runs_resources_and_does_not_configure(shell: Shell) -> None:
+def test_operator_can_control_resources_but_not_configure_them(shell: Shell) -> None:
     operator = "--opt", "skill-level=operator"
     assert shell(*operator, "resource", "stop", "db")[0] == 0
     for words in (["configure", "show"], ["configure", "primitive", "x", "Dummy"], ["resource", "move", "db", "beta"]):
@@ -122,7 +122,7 @@ def test_an_operator_runs_resources_and_does_not_configure(shell: Shell) -> None
     assert shell(*operator, "options", "show")[0] == 0
 
 
-def test_what_members_contradict_is_left_on_request(shell: Shell, cib: Path) -> None:
+def test_conflicting_member_attributes_are_kept_on_request(shell: Shell, cib: Path) -> None:
     shell("resource", "meta", "vip", "set", "target-role", "Started")
     err = shell("--opt", "manage-children=never", "resource", "stop", "site")[2]
     assert "target-role=Started of 'vip' was kept" in err
@@ -130,14 +130,14 @@ def test_what_members_contradict_is_left_on_request(shell: Shell, cib: Path) -> 
     assert "was removed" in shell("resource", "stop", "site")[2]
 
 
-def test_answers_are_marked_as_preferred(shell: Shell) -> None:
+def test_output_highlighting_follows_the_preference(shell: Shell) -> None:
     assert "PRIMITIVE db" in shell("--opt", "output=uppercase", "configure", "show", "db")[1]
     colours = "--opt", "colorscheme=blue,normal,cyan,red,green,magenta"
     out = shell("--opt", "output=color-always", *colours, "configure", "show", "db")[1]
     assert "\x1b[34mprimitive\x1b[0m db" in out
 
 
-def test_the_preferred_editor_edits(shell: Shell, tmp_path: Path, cib: Path) -> None:
+def test_preferred_editor_is_used(shell: Shell, tmp_path: Path, cib: Path) -> None:
     editor = tmp_path / "my editor"
     editor.write_text('#!/bin/sh\nsed -i s/192.0.2.10/192.0.2.99/ "$1"\n')
     editor.chmod(0o755)
@@ -154,9 +154,7 @@ class Screen(io.StringIO):
         return True
 
 
-def test_the_preferred_pager_shows_what_is_longer_than_the_screen(
-    cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_preferred_pager_is_used_for_long_output(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.setenv("LINES", "24")
     monkeypatch.setattr(sys, "stdin", Screen())
@@ -184,7 +182,7 @@ class Live(FileBackend):
         return cast(Client, None)
 
 
-def test_agents_are_asked_when_and_as_strictly_as_preferred(cib: Path, tmp_path: Path) -> None:
+def test_agent_checks_follow_the_frequency_and_mode_preferences(cib: Path, tmp_path: Path) -> None:
     err = io.StringIO()
     session = ShellSession(Live(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
 
@@ -205,7 +203,7 @@ def test_agents_are_asked_when_and_as_strictly_as_preferred(cib: Path, tmp_path:
     assert "other" not in said(lambda: report_problems(session))
 
 
-def test_agents_are_asked_about_a_file_too_but_keep_nothing_from_it(cib: Path) -> None:
+def test_agent_checks_run_for_a_cib_file_but_do_not_block_the_commit(cib: Path) -> None:
     err = io.StringIO()
     session = ShellSession(FileBackend(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
     enter_line(session, "primitive own ocf:pacekeeper:IPaddr2")
@@ -213,7 +211,7 @@ def test_agents_are_asked_about_a_file_too_but_keep_nothing_from_it(cib: Path) -
     assert not report_problems(session, since_base=True)
 
 
-def test_a_preferred_user_and_wait_hold_at_once(conf: Path) -> None:
+def test_user_and_wait_preferences_apply_immediately(conf: Path) -> None:
     session = ShellSession(LiveBackend(), path=[LEVEL])
     before = session.backend
     run_line(session, "options wait yes")
@@ -223,7 +221,7 @@ def test_a_preferred_user_and_wait_hold_at_once(conf: Path) -> None:
     assert load() == ({}, [])
 
 
-def test_the_file_of_a_person_is_found_without_xdg_too(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_user_preferences_are_found_without_xdg_variables(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".config/crm").mkdir(parents=True)
@@ -231,13 +229,13 @@ def test_the_file_of_a_person_is_found_without_xdg_too(monkeypatch: pytest.Monke
     assert load()[0]["pager"] == "more"
 
 
-def test_an_option_that_cannot_be_kept_is_told(cib: Path, conf: Path) -> None:
+def test_failure_to_save_options_is_reported(cib: Path, conf: Path) -> None:
     conf.parent.parent.write_text("in the way")
     assert "cannot save the options to" in run(cib, "options save").err
     assert os.path.isfile(conf.parent.parent)
 
 
-def test_words_are_read_as_names_with_values() -> None:
+def test_arguments_are_parsed_as_name_value_pairs() -> None:
     assert named_values(["a=1", "b=x=y", "c="]) == {"a": "1", "b": "x=y", "c": ""}
     for words, text in (
         (["a"], "'a' is not in the form NAME=VALUE"),
@@ -249,7 +247,7 @@ def test_words_are_read_as_names_with_values() -> None:
         assert caught.value.rc == exit_codes.USAGE
 
 
-def test_a_command_that_was_typed_too_early_is_no_answer() -> None:
+def test_typed_ahead_command_does_not_answer_a_prompt() -> None:
     answers = iter(["resource status", "y"])
     err = io.StringIO()
     session = ShellSession(FileBackend("/dev/null"), interactive=True, ask=lambda _: next(answers), err_stream=err)

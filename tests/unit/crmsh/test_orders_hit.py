@@ -1,4 +1,8 @@
-"""--node is heeded or refused, a trial changes nothing but its copy, and who may not is told so in a sentence."""
+"""Commands affect only their intended target.
+
+`--node` is honoured or rejected, shadow CIBs and dry runs never change the cluster, and permission errors give a
+clear message.
+"""
 
 from __future__ import annotations
 
@@ -77,13 +81,13 @@ def test_an_instance_is_restarted_alone(cluster: Simulated) -> None:
     assert len({each.split()[1] for each in cluster.stopped}) == 1
 
 
-def test_a_restart_that_would_stop_earlier_members_takes_force(cluster: Simulated) -> None:
+def test_restart_that_would_stop_earlier_members_requires_force(cluster: Simulated) -> None:
     with pytest.raises(ActionError, match="would restart all of cl"):
         restart_on(cluster, "b", "n2", lambda told: None)
     assert cluster.stopped == []
 
 
-def test_the_maintenance_of_another_node_does_not_keep_from_it(cluster: Simulated) -> None:
+def test_maintenance_on_another_node_does_not_block_a_restart(cluster: Simulated) -> None:
     run(cluster.path, "node maintenance n1")
     restart_on(cluster, "cl", "n2", lambda told: None)
     with pytest.raises(ActionError, match="its node n1 is in maintenance"):
@@ -105,7 +109,7 @@ def test_the_maintenance_of_another_node_does_not_keep_from_it(cluster: Simulate
         ("--list-agents ocf -N n1", 64, "run it on n1"),
     ],
 )
-def test_what_cannot_heed_the_node_does_nothing(
+def test_command_that_cannot_honour_the_node_option_changes_nothing(
     cluster: Simulated, capsys: Captured, words: str, code: int, sentence: str
 ) -> None:
     before = cluster.path.read_text()
@@ -114,7 +118,7 @@ def test_what_cannot_heed_the_node_does_nothing(
     assert cluster.path.read_text() == before
 
 
-def test_answers_are_about_the_node(cluster: Simulated, capsys: Captured) -> None:
+def test_queries_are_limited_to_the_node(cluster: Simulated, capsys: Captured) -> None:
     def answer(words: str, tool=crm_resource) -> str:
         assert tool.main(words.split()) == 0
         return capsys.readouterr().out
@@ -134,13 +138,13 @@ def test_answers_are_about_the_node(cluster: Simulated, capsys: Captured) -> Non
     assert [answer(f"-r e -g fake -N {node}") for node in ("n1", "n2")] == ["one\n", "two\n"]
 
 
-def test_only_what_has_expired_on_the_node_is_cleared(cib: Path) -> None:
+def test_only_expired_constraints_on_the_node_are_cleared(cib: Path) -> None:
     run(cib, "resource ban a n1 2001-01-01", "resource ban a n2 2001-01-01")
     assert crm_resource.main(["--clear", "--expired", "-N", "n1"]) == 0
     assert ("cli-ban-a-on-n1" in cib.read_text(), "cli-ban-a-on-n2" in cib.read_text()) == (False, True)
 
 
-def test_an_option_of_the_cluster_is_not_set_for_one_node(cib: Path) -> None:
+def test_cluster_option_cannot_be_set_for_one_node(cib: Path) -> None:
     assert crm_attribute.main(["-t", "crm_config", "-N", "n1", "-n", "maintenance-mode", "-v", "true"]) == 64
     assert cib.read_text() == CLUSTER
 
@@ -153,7 +157,7 @@ def script(monkeypatch: pytest.MonkeyPatch, text: str, *words: str) -> int:
 NEW = "primitive z ocf:pacemaker:Dummy\ncommit\n"
 
 
-def test_a_copy_without_a_name_is_a_new_one_each_time_and_ends(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unnamed_shadow_is_unique_and_temporary(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert crm.main(["cib", "new"]) == 0
     assert [script(monkeypatch, f"cib new\n{NEW}") for _ in range(2)] == [0, 0]
     assert cib.read_text() == CLUSTER
@@ -166,7 +170,7 @@ def test_a_copy_without_a_name_is_a_new_one_each_time_and_ends(cib: Path, monkey
     "line",
     ["cib new taken", "cib use none", "cib nwe x", "cib new live", "cib new a/b", "cib import none", "cib use 'x"],
 )
-def test_a_copy_that_is_not_to_be_had_ends_the_input(
+def test_unavailable_shadow_aborts_the_script(
     cib: Path, monkeypatch: pytest.MonkeyPatch, capsys: Captured, line: str
 ) -> None:
     assert crm.main(["cib", "new", "taken"]) == 0
@@ -175,7 +179,7 @@ def test_a_copy_that_is_not_to_be_had_ends_the_input(
     assert cib.read_text() == CLUSTER
 
 
-def test_so_it_does_in_the_start_file(cib: Path) -> None:
+def test_unavailable_shadow_in_the_rc_file_aborts_the_script(cib: Path) -> None:
     (cib.parent / "XDG_CONFIG_HOME/crm").mkdir(parents=True)
     (cib.parent / "XDG_CONFIG_HOME/crm/rc").write_text("cib use none\n")
     assert crm.main(["resource", "stop", "a"]) == 1
@@ -184,7 +188,7 @@ def test_so_it_does_in_the_start_file(cib: Path) -> None:
 
 @pytest.mark.parametrize("way", [["--dry-run"], ["-c", "trial"]])
 @pytest.mark.parametrize("line", ["cluster stop", "cluster enable", "cluster run true", "resource secret a set fake x"])
-def test_a_trial_reaches_no_machine(
+def test_shadow_or_dry_run_never_affects_a_machine(
     cib: Path, monkeypatch: pytest.MonkeyPatch, capsys: Captured, way: list[str], line: str
 ) -> None:
     assert crm.main(["cib", "new", "trial"]) == 0
@@ -205,7 +209,7 @@ def test_a_dry_run_writes_nothing(cib: Path, line: str) -> None:
     assert (cib.parent / "CIB_shadow_dir/shadow.trial").exists()
 
 
-def test_the_commands_that_trials_know_of_exist() -> None:
+def test_commands_in_the_dry_run_tables_exist() -> None:
     levels, pending = {}, [LEVEL]
     for level in pending:
         if levels.setdefault(level.name, level) is level:
@@ -215,7 +219,7 @@ def test_the_commands_that_trials_know_of_exist() -> None:
             assert set(commands.split()) <= set(levels[name].commands)
 
 
-def test_what_the_system_refuses_is_a_sentence(capsys: Captured) -> None:
+def test_operating_system_error_gives_a_clear_message(capsys: Captured) -> None:
     def body(call) -> int:
         raise PermissionError(13, "Permission denied", "/closed")
 

@@ -1,4 +1,4 @@
-"""Packed files are read by all tools."""
+"""All tools read compressed CIB files."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ENDS = (".bz2", ".gz", ".xz", "")
 
 
 @pytest.mark.parametrize("end", ENDS)
-def test_what_a_file_is_packed_with_makes_no_difference(
+def test_every_compression_format_is_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], end: str
 ) -> None:
     path, lines = tmp_path / f"cib.xml{end}", tmp_path / f"site.crm{end}"
@@ -32,7 +32,7 @@ def test_what_a_file_is_packed_with_makes_no_difference(
 
 
 @pytest.mark.parametrize("end", ENDS[:3])
-def test_what_is_damaged_or_cut_off_is_told(tmp_path: Path, end: str) -> None:
+def test_corrupt_or_truncated_file_is_reported(tmp_path: Path, end: str) -> None:
     path = tmp_path / f"cib{end}"
     path.write_bytes(b"no archive at all")
     with pytest.raises(ValueError, match="in the format that its suffix indicates"):
@@ -42,7 +42,7 @@ def test_what_is_damaged_or_cut_off_is_told(tmp_path: Path, end: str) -> None:
         read_at_most(path, path.name, 1_000_000)
 
 
-def test_the_shell_is_a_filter_where_the_file_is_standard_input() -> None:
+def test_shell_acts_as_a_filter_if_the_cib_is_standard_input() -> None:
     command = [sys.executable, "-m", "crmsh.shell.crm", "configure", "primitive", "new", "Dummy"]
     environment = {**os.environ, "CIB_file": "-"}
     done = subprocess.run(command, input=TWO_NODES, env=environment, capture_output=True, text=True, check=True)

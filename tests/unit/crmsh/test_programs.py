@@ -1,4 +1,4 @@
-"""Programs that the shell uses: Graphviz here."""
+"""Tests for the shell's use of Graphviz."""
 
 from __future__ import annotations
 
@@ -24,9 +24,7 @@ def dot(directory: Path, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", f"{directory}:/bin:/usr/bin")
 
 
-def test_a_graph_is_drawn_in_the_form_that_is_named_or_that_the_file_has(
-    cib: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_graph_format_comes_from_the_argument_or_file_suffix(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     dot(cib.parent, 'echo "$@"; grep -c digraph', monkeypatch)
     here = cib.parent
     ran = run(cib, f"configure graph dot {here}/a svg", f"configure graph dot {here}/b.PNG", "configure graph dot")
@@ -36,9 +34,7 @@ def test_a_graph_is_drawn_in_the_form_that_is_named_or_that_the_file_has(
     assert ran.out.startswith("digraph cluster {")
 
 
-def test_without_graphviz_it_is_said_what_to_install_and_the_text_is_still_to_be_had(
-    cib: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_missing_graphviz_is_reported_and_dot_output_still_works(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(cib.parent))
     ran = run(cib, f"configure graph dot {cib.parent}/a svg", f"configure graph dot {cib.parent}/a.dot")
     assert "install the package graphviz" in ran.err
@@ -46,7 +42,7 @@ def test_without_graphviz_it_is_said_what_to_install_and_the_text_is_still_to_be
     assert "digraph" in (cib.parent / "a.dot").read_text()
 
 
-def test_what_graphviz_says_is_passed_on(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_graphviz_errors_are_passed_on(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     dot(cib.parent, "echo 'Format: \"foo\" not recognized' >&2; exit 1", monkeypatch)
     ran = run(cib, f"configure graph dot {cib.parent}/a foo")
     assert 'Format: "foo" not recognized' in ran.err

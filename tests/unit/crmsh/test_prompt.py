@@ -1,4 +1,6 @@
-"""The real prompt on a pseudo-terminal: completion, marks of errors, several lines, history, Ctrl-C and Ctrl-D."""
+"""Tests for the prompt on a pseudo-terminal: completion, error marks, continuation lines, history, Ctrl-C and
+Ctrl-D.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +83,7 @@ def terminal(tmp_path: Path) -> Iterator[Terminal]:
     terminal.child.close(force=True)
 
 
-def test_a_whole_session_with_completion_several_lines_and_a_question_at_the_end(terminal: Terminal) -> None:
+def test_session_with_completion_continuation_lines_and_exit_prompt(terminal: Terminal) -> None:
     terminal.type("confi\t", "# configure")
     terminal.type("\r", "configure#")
     # A word that is complete is followed by a blank, so that typing goes on.
@@ -94,7 +96,7 @@ def test_a_whole_session_with_completion_several_lines_and_a_question_at_the_end
     assert "192.0.2.77" in terminal.cib.read_text()
 
 
-def test_changes_whose_commit_was_refused_are_asked_about_when_one_leaves(terminal: Terminal) -> None:
+def test_quit_prompts_for_pending_changes_after_a_rejected_commit(terminal: Terminal) -> None:
     terminal.type("configure\r", "configure#")
     terminal.type("location l nosuch 5: alpha\r", "configure*#")
     terminal.type("commit\r", "(y/n)")
@@ -118,7 +120,7 @@ def test_ctrl_c_at_the_last_question_keeps_the_changes_and_the_session(terminal:
     assert 'id="p"' in terminal.cib.read_text()
 
 
-def test_a_line_that_says_what_to_configure_is_not_asked_about_again(terminal: Terminal) -> None:
+def test_one_line_configure_command_needs_no_commit_prompt(terminal: Terminal) -> None:
     terminal.type("configure primitive p Dummy\r", "will start p")
     terminal.type("configure show p\r", "show p\nprimitive p Dummy")
     assert "(y/n)" not in terminal.text()
@@ -130,14 +132,14 @@ def test_a_line_that_says_what_to_configure_is_not_asked_about_again(terminal: T
     assert "nosuch" not in terminal.cib.read_text()
 
 
-def test_what_is_wrong_is_said_while_the_line_is_typed(terminal: Terminal) -> None:
+def test_errors_are_shown_while_typing(terminal: Terminal) -> None:
     terminal.type("configure\r", "configure#")
     terminal.type("colocation c db ", "'db' is not allowed here")
     terminal.type("\x03", "configure#")
     terminal.type("order o Mandatory: db \t\t", "site")
 
 
-def test_ctrl_c_drops_the_line_and_ctrl_d_leaves(terminal: Terminal) -> None:
+def test_ctrl_c_discards_the_line_and_ctrl_d_exits(terminal: Terminal) -> None:
     terminal.type("frobnicate", "frobnicate")
     terminal.child.send("\x03")
     terminal.type("ls\r", "configure")
@@ -145,7 +147,7 @@ def test_ctrl_c_drops_the_line_and_ctrl_d_leaves(terminal: Terminal) -> None:
     terminal.child.expect(pexpect.EOF)
 
 
-def test_an_earlier_command_comes_back_from_the_history(terminal: Terminal) -> None:
+def test_earlier_command_is_recalled_from_the_history(terminal: Terminal) -> None:
     terminal.type("resource locate vip\r", "running on: alpha")
     terminal.type("\x1b[A", "# resource locate vip")
 
@@ -160,7 +162,7 @@ def test_a_dumb_terminal_gets_plain_lines(tmp_path: Path) -> None:
     terminal.child.close()
 
 
-def test_a_pasted_block_of_300_lines_is_taken_in_line_by_line(terminal: Terminal) -> None:
+def test_pasted_block_of_300_lines_runs_line_by_line(terminal: Terminal) -> None:
     terminal.type("configure\r", "configure#")
     block = "\r".join(f"primitive pasted{number} Dummy" for number in range(300))
     terminal.type(f"\x1b[200~{block}\x1b[201~", "pasted299")
@@ -170,7 +172,7 @@ def test_a_pasted_block_of_300_lines_is_taken_in_line_by_line(terminal: Terminal
     assert terminal.cib.read_text().count('id="pasted') == 300
 
 
-def test_bytes_that_are_no_text_are_refused_and_the_session_goes_on(terminal: Terminal) -> None:
+def test_invalid_utf8_is_rejected_and_the_session_continues(terminal: Terminal) -> None:
     os.write(terminal.child.child_fd, b"resource locate \xff\xfe\r")
     terminal.wait(lambda text: "does not exist" in text)
     terminal.type("resource locate vip\r", "running on: alpha")
@@ -201,7 +203,7 @@ def test_no_color_is_respected(tmp_path: Path) -> None:
     assert found == [True, False]
 
 
-def test_the_prompt_stands_at_once_and_what_is_typed_before_it_is_ready_is_not_lost(tmp_path: Path) -> None:
+def test_prompt_appears_immediately_and_keeps_typed_ahead_input(tmp_path: Path) -> None:
     terminal = Terminal(tmp_path)
     terminal.child.expect("# ")
     terminal.child.send("ls\rresource loc")

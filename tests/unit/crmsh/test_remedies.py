@@ -1,4 +1,4 @@
-"""What is advised can be done: the command of every remedy exists, so that a page can have a button for it."""
+"""Every remedy names an existing command, so that the console can offer a button for it."""
 
 from __future__ import annotations
 

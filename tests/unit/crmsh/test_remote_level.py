@@ -1,4 +1,4 @@
-"""`crm cluster remote`: the certificates, the users and the port."""
+"""Tests for managing certificates, users and the port with `crm cluster remote`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_one_command_makes_what_both_sides_need_and_opens_the_port(cib: Path) -> None:
+def test_one_command_creates_server_and_client_credentials_and_opens_the_port(cib: Path) -> None:
     ran = run(cib, "cluster remote enable")
     assert 'remote-tls-port="9898"' in ran.cib
     assert 'epoch="6"' in ran.cib, "only a new epoch is kept on disk"
@@ -47,12 +47,12 @@ def test_one_command_makes_what_both_sides_need_and_opens_the_port(cib: Path) ->
     assert ran.out == "port: 4711\nport: closed\n"
 
 
-def test_a_port_that_is_none_is_refused(cib: Path) -> None:
+def test_invalid_port_is_rejected(cib: Path) -> None:
     assert "expected 1 to 65535" in run(cib, "cluster remote enable 65536").err
     assert not (cib.parent / "remote").exists()
 
 
-def test_a_certificate_lets_a_user_in_until_the_user_is_deleted(cib: Path) -> None:
+def test_certificate_grants_access_until_the_user_is_deleted(cib: Path) -> None:
     ran = run(cib, "cluster remote enable", "cluster remote certificate bob", "cluster remote show")
     assert ran.out.endswith("bob: 1 certificate\n")
     assert "no ACL applies to bob" in ran.err
@@ -74,9 +74,7 @@ def test_a_certificate_of_another_ca_can_be_trusted(cib: Path) -> None:
     assert "cannot sign" in run(cib, "cluster remote certificate dave").err
 
 
-def test_a_password_is_read_from_standard_input_but_not_from_among_commands(
-    cib: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_password_is_read_from_standard_input_but_not_from_a_script(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "stdin", io.StringIO("secret\n\n"))
     session = ShellSession(FileBackend(str(cib)), display="plain", err_stream=io.StringIO())
     password(session, ["alice"])
@@ -101,7 +99,7 @@ def test_the_other_nodes_get_the_same_files_over_ssh(cib: Path, monkeypatch: pyt
         assert (there / name).stat().st_mode == (here / name).stat().st_mode
 
 
-def test_a_ready_role_says_what_a_user_may_do(cib: Path) -> None:
+def test_predefined_role_sets_a_users_permissions(cib: Path) -> None:
     ran = run(cib, "cluster remote role alice look", "cluster remote role alice operate")
     assert "alice has read-only access" in ran.err
     assert "ACLs are disabled" in ran.err

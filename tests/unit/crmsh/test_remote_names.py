@@ -1,4 +1,4 @@
-"""Remote, guest and bundle nodes as people meet them: in commands, checks, the status and its explanations."""
+"""Tests for remote, guest and bundle nodes in commands, checks, status output and explanations."""
 
 from pathlib import Path
 
@@ -40,13 +40,13 @@ def has_entry_without_vote(cib: Path, name: str) -> bool:
 
 @pytest.mark.parametrize("name", VOTELESS)
 @pytest.mark.parametrize("command", ["standby {}", "maintenance {}", "attribute {} set a 1", "utilization {} set a 1"])
-def test_an_entry_that_is_made_for_one_has_no_vote(cib: Path, command: str, name: str) -> None:
+def test_remote_node_entry_created_by_the_shell_has_no_vote(cib: Path, command: str, name: str) -> None:
     ran = run(cib, *[f"node {command.format(name)}"] * 2)
     assert (ran.err, ran.failed) == ("", False)
     assert has_entry_without_vote(cib, name)
 
 
-def test_nor_has_one_that_the_tools_make(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_remote_node_entry_created_by_a_tool_has_no_vote(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert crm_attribute.main_standby(["-N", "db7", "-v", "on"]) == 0
     assert crm_attribute.main(["-N", "g", "-z", "-n", "cpu", "-v", "2"]) == 0
     assert has_entry_without_vote(cib, "db7")
@@ -55,7 +55,7 @@ def test_nor_has_one_that_the_tools_make(cib: Path, capsys: pytest.CaptureFixtur
     assert capsys.readouterr().out == "on\n"
 
 
-def test_looking_at_them_makes_no_entry(cib: Path) -> None:
+def test_querying_a_remote_node_creates_no_entry(cib: Path) -> None:
     cib.write_text(before := cluster(ABSENT))
     ran = run(cib, "node show", "node online g", "node attribute db7 delete rack")
     assert ran.out.splitlines()[2:5] == ["db7(db7): remote(offline)", "g(g): remote", "box-0(box-0): remote"]
@@ -65,14 +65,14 @@ def test_looking_at_them_makes_no_entry(cib: Path) -> None:
 @pytest.mark.parametrize(
     ("command", "said"), [("add", "cannot be a voting member"), ("delete", "stop and delete that resource first")]
 )
-def test_they_are_not_added_or_deleted_like_members(cib: Path, command: str, said: str) -> None:
+def test_remote_nodes_cannot_be_added_or_deleted_like_members(cib: Path, command: str, said: str) -> None:
     ran = run(cib, f"node {command} db7")
     assert ran.failed
     assert said in ran.err
     assert ran.cib == cluster()
 
 
-def test_resources_are_moved_there_and_their_failures_counted(cib: Path) -> None:
+def test_move_and_failcount_accept_remote_nodes(cib: Path) -> None:
     ran = run(cib, "resource move web g", "resource failcount web set db7 2", "resource failcount web show db7")
     assert not ran.failed, ran.err
     assert ran.out.endswith("value=2\n")
@@ -82,13 +82,13 @@ def test_resources_are_moved_there_and_their_failures_counted(cib: Path) -> None
 
 
 @pytest.mark.parametrize("command", ["move box", "ban box", "move mail", "ban mail"])
-def test_a_bundle_is_where_its_containers_are(cib: Path, command: str) -> None:
+def test_bundle_is_located_on_its_container_hosts(cib: Path, command: str) -> None:
     ran = run(cib, "resource locate box", f"resource {command}")
     assert ran.out == "resource box is running on: n2 \n"
     assert Document.from_bytes(cib.read_bytes()).root.xpath("//rsc_location[@rsc='box']/@node") == ["n2"], ran.err
 
 
-def test_their_names_and_the_parts_of_a_bundle_are_completed(cib: Path) -> None:
+def test_remote_node_and_bundle_part_names_are_completed(cib: Path) -> None:
     session = ShellSession(FileBackend(str(cib)), path=[LEVEL])
 
     def candidates(line: str) -> list[str]:
@@ -104,7 +104,7 @@ def test_their_names_and_the_parts_of_a_bundle_are_completed(cib: Path) -> None:
     assert "target-role=" in candidates(f"{line}meta ")
 
 
-def test_an_agent_that_only_a_remote_machine_may_have_is_no_error(cib: Path) -> None:
+def test_agent_that_may_exist_only_on_a_remote_node_is_accepted(cib: Path) -> None:
     copy = WorkingCopy.from_bytes(cib.read_bytes())
     copy.enter("primitive nova ocf:heartbeat:OnlyThere")
     assert [(report.code, report.severity) for report in check_agents(copy, None)] == [("agent.missing", "warning")]
@@ -114,17 +114,17 @@ def doubts(text: str) -> list[tuple[str, str]]:
     return [(report.code, report.id) for report in verify_cib(text.encode())]
 
 
-def test_the_checks_name_a_remote_node_that_no_device_reaches_and_no_guest() -> None:
+def test_checks_report_unfenceable_remote_nodes_but_not_guests() -> None:
     assert doubts(cluster()) == []
     assert doubts(cluster().replace("n1,n2,db7", "n1,n2")) == [("fencing.node", "db7")]
 
 
-def test_the_checks_know_their_names_and_no_others() -> None:
+def test_checks_accept_remote_node_names_and_report_unknown_names() -> None:
     assert doubts(cluster(f"{CONNECTED}location a web 1 box-0\nlocation b web 1 box-1")) == [("constraint.node", "b")]
     assert doubts(cluster("node db7 new")) == [("node.vote", "db7")]
 
 
-def test_one_that_is_absent_is_plainly_offline_and_says_why(cib: Path) -> None:
+def test_absent_remote_node_is_shown_offline_with_a_reason(cib: Path) -> None:
     cib.write_text(cluster(ABSENT))
     assert f"RemoteNode db7: OFFLINE ({WHY})\n" in run(cib, "status").out
     (told,) = [line for line in run(cib, "cluster health").out.splitlines() if "db7" in line]
@@ -134,18 +134,18 @@ def test_one_that_is_absent_is_plainly_offline_and_says_why(cib: Path) -> None:
 
 
 @pytest.mark.parametrize(("lines", "said"), [(LOST, "is lost and not fenced yet"), ("", "is not connected yet")])
-def test_health_tells_a_lost_one_from_a_new_one(cib: Path, lines: str, said: str) -> None:
+def test_health_distinguishes_lost_and_new_remote_nodes(cib: Path, lines: str, said: str) -> None:
     cib.write_text(cluster(lines))
     assert f"remote node db7 {said}" in run(cib, "cluster health").out
 
 
-def test_what_is_stopped_on_request_is_no_missing_node(cib: Path) -> None:
+def test_deliberately_stopped_remote_node_is_not_reported_missing(cib: Path) -> None:
     cib.write_text(cluster("state db7 in_ccm=0\nhistory n2 web start 0\nhistory n1 g stop 0\nhistory n1 vm stop 0"))
     ran = run(cib, "resource stop db7", "resource stop vm", "cluster health")
     assert "all nodes are online" in ran.out, ran.out
 
 
-def test_they_have_no_part_in_the_quorum_when_a_loss_is_thought_through() -> None:
+def test_remote_nodes_do_not_count_towards_quorum_in_forecasts() -> None:
     loss = loss_of(cluster().encode(), "db7")
     assert loss.unwanted == []
     assert any(each.startswith("move web from db7") for each in loss.plans)
@@ -153,7 +153,7 @@ def test_they_have_no_part_in_the_quorum_when_a_loss_is_thought_through() -> Non
     assert loss_of(three.encode(), "n2").unwanted == []
 
 
-def test_the_console_shows_each_kind(tmp_path: Path) -> None:
+def test_console_shows_each_node_type(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", cluster(ABSENT))
     assert "2 of 2 nodes online" in words(browser.get("/").text)
     remote = words(browser.get("/nodes/db7").text)

@@ -1,4 +1,4 @@
-"""`crm report`: what is in it, and what never is."""
+"""Tests for the contents of `crm report` and the masking of secrets."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_a_report_holds_what_happened_and_no_secret(cib: Path, tmp_path: Path) -> None:
+def test_report_contains_the_events_and_no_secrets(cib: Path, tmp_path: Path) -> None:
     ran = run(cib, f"report -S -M {FRAME} {tmp_path}/outage")
     assert ran.out == f"{tmp_path}/outage.tar.bz2\n"
     unpack(Path(ran.out.strip()), tmp_path / "unpacked")
@@ -70,7 +70,7 @@ def test_a_report_holds_what_happened_and_no_secret(cib: Path, tmp_path: Path) -
     assert f"Error output of agents (1):\n  2026-03-01 10:00:10 {HERE}: db: start failed (1)" in analysis
 
 
-def test_a_report_has_the_versions_of_its_time_and_the_one_before(cib: Path, tmp_path: Path) -> None:
+def test_report_includes_cib_versions_of_its_period_and_the_preceding_version(cib: Path, tmp_path: Path) -> None:
     (tmp_path / "state/cib").mkdir()
     for number, second in enumerate((-900, -600, 60, 120, 7200)):
         path = tmp_path / f"state/cib/cib-{number}.raw"
@@ -82,7 +82,7 @@ def test_a_report_has_the_versions_of_its_time_and_the_one_before(cib: Path, tmp
     assert not any(SECRET in path.read_text() for path in kept)
 
 
-def test_another_nodes_part_comes_by_ssh_and_a_missing_one_is_told(
+def test_peer_data_is_collected_over_ssh_and_missing_nodes_are_reported(
     cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # In the place of ssh: alpha answers as this machine does, beta can't be reached.
@@ -116,7 +116,7 @@ def test_crmsh_5_finds_its_archive_and_the_version_on_a_line_of_its_own(cib: Pat
         assert [line.count(b"<") for line in lines if b"dc-version" in line] == [1]
 
 
-def test_an_existing_report_is_replaced_only_where_that_is_asked_for(cib: Path, tmp_path: Path) -> None:
+def test_existing_report_is_replaced_only_on_request(cib: Path, tmp_path: Path) -> None:
     (tmp_path / "outage.tar.bz2").write_text("precious")
     assert "exists: name another destination, or replace it with -Z" in run(cib, f"report -S -M {tmp_path}/outage").err
     assert (tmp_path / "outage.tar.bz2").read_text() == "precious"
@@ -125,7 +125,7 @@ def test_an_existing_report_is_replaced_only_where_that_is_asked_for(cib: Path, 
     assert (tmp_path / "state/pengine").is_dir()
 
 
-def test_a_node_without_a_running_cluster_reports_what_is_on_its_disk(cib: Path, tmp_path: Path) -> None:
+def test_stopped_node_reports_from_its_files_on_disk(cib: Path, tmp_path: Path) -> None:
     (tmp_path / "state/cib").mkdir()
     cib.rename(tmp_path / "state/cib/cib.xml")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CIB_")}
@@ -149,7 +149,7 @@ def test_values_are_masked_by_their_names_and_nothing_else_changes() -> None:
     )
 
 
-def test_the_classic_s_has_no_value_unless_a_word_is_left_over() -> None:
+def test_legacy_s_option_takes_a_value_only_if_an_argument_is_left_over() -> None:
     assert read_request(["-s", "/tmp/x"]).destination == "/tmp/x"
     both = read_request(["-s", "pin*", "/tmp/x.tar.bz2"])
     assert (both.patterns, both.destination) == (("pin*",), "/tmp/x")
@@ -160,7 +160,7 @@ def view(at: float, node: str, members: str) -> LogEntry:
     return LogEntry(at, node, "", "notice", "", "heartbeat", "view.installed", {"members": members})
 
 
-def test_a_split_is_told_with_both_sides_and_how_long_it_lasted() -> None:
+def test_network_partition_is_reported_with_both_sides_and_its_duration() -> None:
     findings = LogAnalysis(local_zone("UTC"))
     everybody = "n1,n2,n3"
     findings.read(
@@ -170,14 +170,14 @@ def test_a_split_is_told_with_both_sides_and_how_long_it_lasted() -> None:
     assert findings.lines() == ["Network partitions (1):", "  1970-01-01 00:00:11 n1, n2 | n3: for 1 min"]
 
 
-def test_a_node_that_only_died_is_no_split() -> None:
+def test_node_failure_is_not_reported_as_a_partition() -> None:
     findings = LogAnalysis(local_zone("UTC"))
     findings.read([view(0, "n1", "n1,n2"), view(0, "n2", "n1,n2"), view(10, "n1", "n1")])
     assert findings.lines() == ["The logs contain no failures, fencing, lost nodes or errors."]
 
 
 @pytest.mark.parametrize("name", ["../out", "/tmp/out", "a/../../out"])
-def test_a_packed_report_writes_nothing_outside_of_its_directory(tmp_path: Path, name: str) -> None:
+def test_report_extraction_stays_inside_its_directory(tmp_path: Path, name: str) -> None:
     with tarfile.open(tmp_path / "bad.tar", "w") as archive:
         archive.addfile(tarfile.TarInfo(name))
     with pytest.raises(Failure, match="outside its own directory"):
@@ -185,7 +185,7 @@ def test_a_packed_report_writes_nothing_outside_of_its_directory(tmp_path: Path,
     assert [path.name for path in tmp_path.iterdir()] == ["bad.tar"]
 
 
-def test_a_link_in_a_packed_report_is_not_made(tmp_path: Path) -> None:
+def test_links_in_a_report_archive_are_not_extracted(tmp_path: Path) -> None:
     with tarfile.open(tmp_path / "bad.tar", "w") as archive:
         link = tarfile.TarInfo("n1/ha-log.txt")
         link.type, link.linkname = tarfile.SYMTYPE, "/etc/shadow"
@@ -216,7 +216,7 @@ ONE_RESOURCE = """\
 """
 
 
-def test_a_masked_input_is_decided_about_as_it_was(tmp_path: Path) -> None:
+def test_masking_does_not_change_the_scheduler_result(tmp_path: Path) -> None:
     given = {"passwd": SECRET, "size": "1"}
     digests = {"digest": operation_digest(given, 0), "secure": secure_digest(given, 0, ["passwd"])}
 
@@ -231,7 +231,7 @@ def test_a_masked_input_is_decided_about_as_it_was(tmp_path: Path) -> None:
     assert plans(size=2) == ["restart db on n1"]
 
 
-def test_crmshs_history_gets_a_report_in_its_words_that_ours_reads_too(cib: Path, tmp_path: Path) -> None:
+def test_report_for_crmsh_history_is_readable_by_both_shells(cib: Path, tmp_path: Path) -> None:
     node = PastNode(tmp_path / "log/ha-log", tmp_path / "state/pengine", HERE)
     node.decided(0, TWO_NODES)
     node.wrote(1, Note("notice", "order", "db:1_start_0 on beta", {"transition": 1}))
@@ -265,7 +265,7 @@ def test_crmshs_history_gets_a_report_in_its_words_that_ours_reads_too(cib: Path
          "COMPRESS CRM_REPORT DATA:::"),
     ],
 )  # fmt: skip
-def test_crmshs_report_gets_this_nodes_part_masked(cib: Path, words: str, flag: str) -> None:
+def test_crmsh_report_receives_masked_data_from_this_node(cib: Path, words: str, flag: str) -> None:
     cib.write_text(WITH_SECRET.replace('name="passwd"', 'name="fake"'))
     (line,) = run(cib, f"report {words}").out.splitlines()
     with tarfile.open(fileobj=io.BytesIO(ast.literal_eval(line.removeprefix(flag)))) as archive:

@@ -1,4 +1,4 @@
-"""`crm_resource --fail`."""
+"""Tests for `crm_resource --fail`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ipc import exit_codes
 from tests.unit.crmsh.samples import TWO_NODES
 
 
-def test_a_resource_that_is_called_failed_is_recovered_and_counted(
+def test_injected_failure_is_counted_and_recovered(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "cib.xml"

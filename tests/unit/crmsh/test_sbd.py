@@ -1,4 +1,4 @@
-"""`crm sbd`: nothing is written to a disk that somebody watches, and nobody counts as fenced who watches nothing."""
+"""`crm sbd` never initialises a disk in use, and reports nodes that do not watch a fencing disk."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def fence_through(root: Path, *disks: str) -> None:
     (root / "cib.xml").write_text(TWO_NODES.replace("</resources>", FENCING.format(devices)))
 
 
-def test_a_first_disk_is_written_and_every_node_watches_it_from_its_next_start(root: Path) -> None:
+def test_first_disk_is_initialised_and_watched_after_the_next_start(root: Path) -> None:
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
     assert not ran.failed, ran.err
     assert f"if {root}/one fails, all nodes reset themselves" in ran.err
@@ -91,7 +91,7 @@ def test_a_first_disk_is_written_and_every_node_watches_it_from_its_next_start(r
         assert f"{name}: add-requires heartbeat.service sbd.service\n" in (root / "log").read_text()
 
 
-def test_no_disk_is_overwritten_without_a_yes(root: Path) -> None:
+def test_overwriting_a_disk_requires_confirmation(root: Path) -> None:
     (root / "one").write_text("somebody's data")
     ran = run(root / "cib.xml", f"sbd device add {root}/one")
     assert f"all data on {root}/one would be lost" in ran.err
@@ -109,7 +109,7 @@ def test_a_single_command_on_a_terminal_asks_before_it_overwrites(root: Path, mo
     assert f'SBD_DEVICE="{root}/one"' in (root / "alpha/default/sbd").read_text()
 
 
-def test_a_disk_that_is_watched_is_not_written_anew(root: Path) -> None:
+def test_watched_disk_is_not_reinitialised(root: Path) -> None:
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     watch(root, "one", nodes=("beta",))
     before = (root / "one").read_text()
@@ -123,7 +123,7 @@ def test_a_disk_that_is_watched_is_not_written_anew(root: Path) -> None:
     assert "(msgwait)  : 40" in (root / "one").read_text()
 
 
-def test_a_node_that_watches_nothing_is_an_alarm_where_the_disk_is_used(root: Path) -> None:
+def test_node_that_does_not_watch_a_fencing_disk_is_reported(root: Path) -> None:
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     fence_through(root, "one")
     watch(root, "one", nodes=("alpha",))
@@ -140,7 +140,7 @@ def test_a_node_that_watches_nothing_is_an_alarm_where_the_disk_is_used(root: Pa
     assert "  beta: reset from alpha\n" in ran.out
 
 
-def test_a_further_disk_is_fenced_through_once_all_watch_it(root: Path) -> None:
+def test_added_disk_is_used_for_fencing_once_all_nodes_watch_it(root: Path) -> None:
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     fence_through(root, "one")
     watch(root, "one")
@@ -153,7 +153,7 @@ def test_a_further_disk_is_fenced_through_once_all_watch_it(root: Path) -> None:
     assert f"'crm resource param kill set devices {root}/one,{root}/two'" in run(root / "cib.xml", "sbd status").err
 
 
-def test_a_disk_that_goes_is_no_longer_written_to(root: Path) -> None:
+def test_removed_disk_is_no_longer_used_for_fencing(root: Path) -> None:
     run(root / "cib.xml", f"sbd configure device={root}/one device={root}/two -y")
     fence_through(root, "one", "two")
     watch(root, "one", "two")
@@ -164,7 +164,7 @@ def test_a_disk_that_goes_is_no_longer_written_to(root: Path) -> None:
     assert "cannot remove the last disk" in run(root / "cib.xml", f"sbd device remove {root}/two").err
 
 
-def test_what_ends_fencing_through_disks_deletes_the_resource_that_writes(root: Path) -> None:
+def test_purge_deletes_the_sbd_fence_device(root: Path) -> None:
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     fence_through(root, "one")
     ran = run(root / "cib.xml", "sbd purge -y")
@@ -187,18 +187,18 @@ def test_what_ends_fencing_through_disks_deletes_the_resource_that_writes(root: 
         ("sbd configure device={}/one watchdog-timeout=9 msgwait-timeout=9", "may take 18 s, twice its"),
     ],
 )
-def test_what_cannot_be_done_is_refused_with_what_to_do(root: Path, line: str, expected: str) -> None:
+def test_invalid_request_is_rejected_with_advice(root: Path, line: str, expected: str) -> None:
     ran = run(root / "cib.xml", line.format(root))
     assert expected in ran.err
     assert "SBD_PACEMAKER=yes" in (root / "alpha/default/sbd").read_text()
 
 
-def test_a_configuration_without_nodes_is_no_trouble(root: Path) -> None:
+def test_configuration_without_nodes_is_handled(root: Path) -> None:
     (root / "cib.xml").write_text(EMPTY)
     assert "the configuration has no nodes yet" in run(root / "cib.xml", "sbd status").err
 
 
-def test_a_node_without_a_watchdog_keeps_its_cluster(root: Path) -> None:
+def test_missing_watchdog_does_not_disable_the_cluster_on_a_node(root: Path) -> None:
     """Heartbeat waits for sbd, which does not start without."""
     (root / "watchdog").unlink()
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
@@ -215,7 +215,7 @@ def test_a_node_without_sbd_is_named_and_nothing_is_changed(root: Path) -> None:
     assert (root / "one").read_text() == ""
 
 
-def test_the_agent_waits_as_long_as_a_message_takes(root: Path) -> None:
+def test_agent_timeout_covers_msgwait(root: Path) -> None:
     """It gives up after 30 s by itself, and the shell's own example has messages that take as long."""
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     fence_through(root, "one")
@@ -233,7 +233,7 @@ def test_the_agent_waits_as_long_as_a_message_takes(root: Path) -> None:
     assert (ran.failed, "an earlier version, 'kill' times out after only 30 s" in ran.err) == (False, True)
 
 
-def test_the_wizard_reads_from_the_disk_how_long_a_message_takes(root: Path) -> None:
+def test_wizard_reads_msgwait_from_the_disk(root: Path) -> None:
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     run(root / "cib.xml", "sbd configure watchdog-timeout=20 -y")
     ran = run(root / "cib.xml", f"script run sbd devices={root}/one -y")

@@ -1,4 +1,4 @@
-"""`configure schema` and `configure upgrade`."""
+"""Tests for `configure schema` and `configure upgrade`."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def cib(tmp_path: Path) -> Path:
     return path
 
 
-def test_an_upgrade_by_force_tells_what_is_lost_and_is_stored(cib: Path) -> None:
+def test_forced_upgrade_reports_dropped_settings_and_is_stored(cib: Path) -> None:
     ran = run(cib, "configure upgrade force")
     assert not ran.failed, ran.err
     assert "WARNING: 1: nvpair" in ran.err
@@ -31,7 +31,7 @@ def test_an_upgrade_by_force_tells_what_is_lost_and_is_stored(cib: Path) -> None
     assert 'name="stonith-enabled"' in ran.cib
 
 
-def test_an_upgrade_that_nobody_confirms_changes_nothing(cib: Path) -> None:
+def test_unconfirmed_upgrade_changes_nothing(cib: Path) -> None:
     ran = run(cib, "configure upgrade")
     assert ran.failed
     assert "not upgraded from pacemaker-2.10 to pacemaker-4.0: use 'upgrade force'" in ran.err
@@ -45,12 +45,12 @@ def test_the_newest_schema_is_not_upgraded(cib: Path) -> None:
     assert ran.out == "pacemaker-4.0\n"
 
 
-def test_changes_that_were_not_written_are_not_lost_by_an_upgrade(cib: Path) -> None:
+def test_upgrade_does_not_discard_pending_changes(cib: Path) -> None:
     ran = run(cib, "configure", "property batch-limit=5", "upgrade force", "commit")
     assert "changes are pending" in ran.err
     assert 'name="batch-limit"' in ran.cib
     assert 'validate-with="pacemaker-2.10"' in ran.cib
 
 
-def test_a_schema_that_is_not_there_is_refused(cib: Path) -> None:
+def test_unknown_schema_is_rejected(cib: Path) -> None:
     assert "unknown schema 'pacemaker-9'" in run(cib, "configure schema pacemaker-9").err

@@ -1,4 +1,4 @@
-"""Values that are kept in files of the nodes."""
+"""Tests for secret parameters, which are stored in files on the nodes instead of in the CIB."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_a_value_goes_out_of_the_cib_and_back(cib: Path, tmp_path: Path) -> None:
+def test_stash_and_unstash_move_a_value_out_of_the_cib_and_back(cib: Path, tmp_path: Path) -> None:
     file = tmp_path / "state/secrets/vip/ip"
     ran = run(cib, "resource secret vip stash ip", "resource secret vip show ip")
     assert ran.out == "192.0.2.10\n"
@@ -90,7 +90,7 @@ def test_a_value_is_read_as_a_line_and_an_empty_one_is_refused(
     assert (tmp_path / "state/secrets/db/passwd").read_text() == "geheim"
 
 
-def test_who_gives_a_value_in_the_command_line_of_a_terminal_is_warned(
+def test_secret_on_an_interactive_command_line_gives_a_warning(
     cib: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("CIB_file", str(cib))

@@ -1,4 +1,4 @@
-"""Tab in bash."""
+"""Tests for bash completion."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ SCRIPT = Path(crmsh.__file__).parent / "shell_completion/crm"
          ["demote", "promote", "start", "stop"]),
     ],
 )  # fmt: skip
-def test_bash_offers_what_crm_says(tmp_path: Path, line: str, words: list[str], offered: list[str]) -> None:
+def test_bash_offers_the_completions_from_crm(tmp_path: Path, line: str, words: list[str], offered: list[str]) -> None:
     (tmp_path / "cib.xml").write_text(TWO_NODES)
     (tmp_path / "crm").write_text(f'#!/bin/sh\nexec {sys.executable} -m crmsh.shell.crm "$@"\n')
     (tmp_path / "crm").chmod(0o755)

@@ -1,4 +1,4 @@
-"""A short name means one agent: for pcs, which asks crm_resource for lists, and for lines of the shell."""
+"""A short agent name resolves to the same agent in the shell and in the `crm_resource` lists that pcs uses."""
 
 from pathlib import Path
 
@@ -42,19 +42,19 @@ def test_pcs_finds_every_shipped_agent_once(capsys: pytest.CaptureFixture[str]) 
 
 
 @pytest.mark.usefixtures("node")
-def test_our_own_provider_is_there_for_who_names_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_pacekeeper_provider_is_available_when_named_explicitly(capsys: pytest.CaptureFixture[str]) -> None:
     assert lines(capsys, "--list-agents", f"ocf:{OWN_PROVIDER}") == sorted(PROVIDERS)
 
 
 @pytest.mark.parametrize("kind", PROVIDERS)
 @pytest.mark.usefixtures("node")
-def test_the_shell_means_the_agent_that_the_lists_have(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_shell_resolves_to_the_listed_agent(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert [find_agent(kind).provider] == lines(capsys, "--list-ocf-alternatives", kind)
 
 
 @pytest.mark.parametrize("provider", ["heartbeat", "pacemaker", OWN_PROVIDER])
 @pytest.mark.parametrize("kind", ["IPaddr2", "ping", "remote"])
-def test_what_is_shown_of_an_agent_means_the_same_agent(kind: str, provider: str) -> None:
+def test_displayed_agent_name_resolves_to_the_same_agent(kind: str, provider: str) -> None:
     found = find_agent(agent_text("ocf", provider, kind))
     assert (found.provider, found.type) == (provider, kind)
 

@@ -1,4 +1,4 @@
-"""crm_simulate: what is put in, what is decided, what would happen, and what is written where."""
+"""Tests for `crm_simulate`: injected events, scheduling, simulated transitions and output files."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_without_any_option_only_the_status_is_shown(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("option", ["-R", "-s", "-U", "-S", "-Fa_stop_0@n1=1"])
-def test_what_needs_a_decision_shows_what_would_be_done(lab: Lab, option: str) -> None:
+def test_options_that_run_the_scheduler_show_planned_actions(lab: Lab, option: str) -> None:
     assert "Transition Summary:" in lab.run(option).out
 
 
@@ -67,7 +67,7 @@ def test_only_a_simulation_shows_the_steps_and_the_status_afterwards(lab: Lab) -
     assert "    * a\t(ocf:pacemaker:Dummy):\t Started n1\n" in done.out.partition("Revised Cluster Status:\n")[2]
 
 
-def test_capacities_are_shown_before_and_after_with_what_each_resource_takes(lab: Lab) -> None:
+def test_utilization_is_shown_before_and_after_with_each_assignment(lab: Lab) -> None:
     shown = lab.run("-U").part("Utilization Information:")
     assert shown[0] == "* Original: n1 capacity: cpu=4 mem=8"
     assert "* pcmk__assign_resource: a utilization on n1: cpu=3" in shown
@@ -75,7 +75,7 @@ def test_capacities_are_shown_before_and_after_with_what_each_resource_takes(lab
     assert not any("allocation score" in line for line in shown)
 
 
-def test_what_a_node_does_not_say_that_it_has_is_never_owed(lab: Lab) -> None:
+def test_undeclared_capacity_never_becomes_negative(lab: Lab) -> None:
     assert lab.run("-U", "-d", "n1").part("Utilization Information:")[-1] == "* Remaining: n2 capacity: cpu=0"
 
 
@@ -85,14 +85,14 @@ def test_capacities_of_remote_nodes_are_shown_as_well(lab: Lab) -> None:
     assert "* Original: r1 capacity:" in lab.run("-U").part("Utilization Information:")
 
 
-def test_scores_and_utilization_are_told_in_the_order_in_which_they_came_about(lab: Lab) -> None:
+def test_scores_and_utilization_are_printed_in_computation_order(lab: Lab) -> None:
     shown = lab.run("-sU").part("Assignment Scores and Utilization Information:")
     score = shown.index("* pcmk__primitive_assign: a allocation score on n2: 0")
     assert shown[score + 1] == "* pcmk__assign_resource: a utilization on n1: cpu=3"
     assert "Assignment Scores:" in lab.run("-s").out
 
 
-def test_quiet_leaves_only_scores_without_marks(lab: Lab) -> None:
+def test_quiet_prints_only_undecorated_scores(lab: Lab) -> None:
     done = lab.run("-QsS")
     assert done.out.startswith("pcmk__primitive_assign: a allocation score on n1: 0\n")
     assert lab.run("-QS").out == ""
@@ -107,7 +107,7 @@ def test_attributes_fail_counts_and_failures_are_shown_below_the_resources(lab: 
     assert "  * Failed Resource Actions:\n    * b_start_0 on n2 'Error occurred' (1): call=2, status='Done'" in after
 
 
-def test_columns_of_the_summary_are_as_wide_from_the_first_line_on_as_the_longest_entry_makes_them(lab: Lab) -> None:
+def test_summary_columns_fit_the_longest_entry(lab: Lab) -> None:
     lab.path.write_text(CLUSTER.replace('id="b"', 'id="service"').replace('"b"', '"service"'))
     assert lab.run("-R").part("Transition Summary:")[:2] == [
         "* Start      a           (    n1 )",
@@ -120,7 +120,7 @@ def test_a_name_of_five_letters_needs_no_wider_column(lab: Lab) -> None:
     assert lab.run("-R").part("Transition Summary:")[1] == "* Start      dummy   (    n2 )"
 
 
-def test_a_drawing_has_the_numbers_of_actions_where_more_is_asked_for(lab: Lab) -> None:
+def test_verbose_graph_includes_action_ids(lab: Lab) -> None:
     drawing = lab.path.parent / "graph.dot"
     lab.run("-D", str(drawing))
     assert '"a_start_0 n1" [ style=bold' in drawing.read_text()
@@ -128,7 +128,7 @@ def test_a_drawing_has_the_numbers_of_actions_where_more_is_asked_for(lab: Lab) 
     assert '"a_start_0 n1 (7)" [ style=bold' in drawing.read_text()
 
 
-def test_the_time_is_told_before_the_status_and_again_after_every_change(lab: Lab) -> None:
+def test_time_is_printed_before_the_status_and_after_every_change(lab: Lab) -> None:
     line = "Setting effective cluster time: 2024-01-01 00:00:00Z"
     out = lab.run("-S", "-u", "n1", "-t", "2024-01-01 00:00:00Z").out
     assert out.startswith(f"{line}\nCurrent cluster status:\n")
@@ -139,7 +139,7 @@ def test_the_time_is_told_before_the_status_and_again_after_every_change(lab: La
 # --- what is put in
 
 
-def test_everything_that_is_put_in_is_told_in_a_fixed_order(lab: Lab) -> None:
+def test_injected_events_are_printed_in_a_fixed_order(lab: Lab) -> None:
     done = lab.run(
         *("-i", "a_monitor_10000@n2=7", "-e", "t4", "-b", "t3", "-r", "t2", "-g", "t1"),
         *("-f", "n1", "-d", "n2", "-u", "n7", "-w", "true", "-q", "false"),
@@ -161,7 +161,7 @@ def test_everything_that_is_put_in_is_told_in_a_fixed_order(lab: Lab) -> None:
     assert told[-1].startswith("* Injecting attribute last-failure-a#monitor_10000=")
 
 
-def test_a_node_that_goes_away_leaves_neither_history_nor_attributes(lab: Lab) -> None:
+def test_node_down_clears_history_and_attributes(lab: Lab) -> None:
     document = lab.saved("-d", "n2")
     assert values(document, "status/node_state[@uname='n2']") == {
         "id": "2", "uname": "n2", "in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down",
@@ -171,39 +171,39 @@ def test_a_node_that_goes_away_leaves_neither_history_nor_attributes(lab: Lab) -
     assert version(document) == ("5", "10"), "the state, the history and the attributes are a change each"
 
 
-def test_a_node_that_is_not_there_yet_is_added_to_the_configuration(lab: Lab) -> None:
+def test_node_up_adds_an_unknown_node_to_the_configuration(lab: Lab) -> None:
     document = lab.saved("-u", "n7")
     assert values(document, "configuration/nodes/node[@uname='n7']") == {"id": "n7", "uname": "n7"}
     assert values(document, "status/node_state[@uname='n7']")["join"] == "member"
     assert version(document) == ("6", "2")
 
 
-def test_a_node_that_fails_is_no_member_any_more_but_expected_to_be(lab: Lab) -> None:
+def test_failed_node_leaves_the_membership_but_is_still_expected(lab: Lab) -> None:
     state = values(lab.saved("-f", "n1"), "status/node_state[@uname='n1']")
     assert (state["in_ccm"], state["crmd"], state["join"], state["expected"]) == ("false", "online", "member", "member")
 
 
-def test_names_of_nodes_are_known_in_whatever_letters(lab: Lab) -> None:
+def test_node_names_are_case_insensitive(lab: Lab) -> None:
     document = lab.saved("-d", "N1")
     assert len(document.root.findall("configuration/nodes/node")) == 2
     assert values(document, "status/node_state[@uname='n1']")["crmd"] == "offline"
 
 
 @pytest.mark.parametrize("option", ["--node-down=n9", "--op-inject=a_start_0@n9=1"])
-def test_a_node_that_is_named_but_not_there_is_told_with_those_that_are(lab: Lab, option: str) -> None:
+def test_unknown_node_error_lists_the_known_nodes(lab: Lab, option: str) -> None:
     done = lab.run(option)
     assert done.code == 105
     assert done.err == "crm_simulate: there is no node 'n9' in the CIB; nodes: n1, n2\n"
     assert done.out == ""
 
 
-def test_quorum_alone_decides_what_may_run(lab: Lab) -> None:
+def test_injected_quorum_determines_whether_resources_run(lab: Lab) -> None:
     assert lab.saved("-q", "0").root.get("have-quorum") == "0"
     assert "* Start      a       (    n1 )" in lab.run("-R").part("Transition Summary:")
     assert all("blocked" in line for line in lab.run("-R", "-q", "0").part("Transition Summary:"))
 
 
-def test_a_watchdog_is_an_option_of_the_cluster(lab: Lab) -> None:
+def test_injected_watchdog_sets_a_cluster_option(lab: Lab) -> None:
     document = lab.saved("-w", "1")
     assert values(document, ".//nvpair[@name='have-watchdog']") == {
         "id": "cib-bootstrap-options-have-watchdog", "name": "have-watchdog", "value": "1",
@@ -211,7 +211,7 @@ def test_a_watchdog_is_an_option_of_the_cluster(lab: Lab) -> None:
     assert version(document) == ("6", "0")
 
 
-def test_a_ticket_that_is_revoked_takes_its_resources_along(lab: Lab) -> None:
+def test_revoking_a_ticket_stops_its_resources(lab: Lab) -> None:
     assert any("b " in line for line in lab.run("-R").part("Transition Summary:"))
     assert not any(" b " in line for line in lab.run("-R", "-r", "t").part("Transition Summary:"))
     assert not any(" b " in line for line in lab.run("-R", "-b", "t").part("Transition Summary:"))
@@ -220,7 +220,7 @@ def test_a_ticket_that_is_revoked_takes_its_resources_along(lab: Lab) -> None:
     assert values(document, "status/tickets/ticket_state[@id='t']")["standby"] == "true"
 
 
-def test_a_failed_monitor_that_is_put_in_stands_as_the_last_failure_with_its_count(lab: Lab) -> None:
+def test_injected_monitor_failure_sets_last_failure_and_fail_count(lab: Lab) -> None:
     document = lab.saved("-i", "a_monitor_10000@n2=7")
     entry = values(document, "status/node_state[@id='2']/lrm/lrm_resources/lrm_resource[@id='a']/lrm_rsc_op")
     changed = entry.pop("last-rc-change")
@@ -260,7 +260,7 @@ def test_a_failed_monitor_that_is_put_in_stands_as_the_last_failure_with_its_cou
         ("a_migrate_to_0@n1=1", ["a_migrate_to_0"], "1"),
     ],
 )
-def test_what_a_result_writes_depends_on_the_operation_and_on_how_it_went(
+def test_injected_history_depends_on_the_operation_and_its_result(
     lab: Lab, spec: str, ids: list[str], count: str | None
 ) -> None:
     document = lab.saved("-i", spec)
@@ -273,14 +273,14 @@ def test_what_a_result_writes_depends_on_the_operation_and_on_how_it_went(
     assert counters == ([] if count is None else [count])
 
 
-def test_a_result_of_a_clone_may_name_what_all_its_instances_are_called(lab: Lab) -> None:
+def test_injected_result_accepts_the_base_name_of_a_clone_instance(lab: Lab) -> None:
     done = lab.run("-S", "-i", "p_start_0@n1=0", "-i", "p_monitor_10000@n1=1")
     assert done.err == ""
     assert any("Recover    p:0" in line for line in done.part("Transition Summary:"))
 
 
 @pytest.mark.parametrize("name", ["nothing", "c"])
-def test_a_result_of_what_is_no_primitive_is_told_and_left_out(lab: Lab, name: str) -> None:
+def test_injected_result_for_a_non_primitive_is_reported_and_skipped(lab: Lab, name: str) -> None:
     done = lab.run("-i", f"{name}_start_0@n1=1")
     assert done.err == f"Invalid resource name: {name}\n"
     assert done.code == 0
@@ -295,7 +295,7 @@ def test_a_result_of_what_is_no_primitive_is_told_and_left_out(lab: Lab, name: s
         ("a_reload-agent_0@n1=1", "a", "reload-agent", 0),
     ],
 )
-def test_an_operation_is_read_from_the_right(spec: str, resource: str, task: str, interval: int) -> None:
+def test_operation_spec_is_parsed_from_the_right(spec: str, resource: str, task: str, interval: int) -> None:
     found = parse_operation(spec)
     assert (found.resource, found.task, found.interval_ms) == (resource, task, interval)
 
@@ -304,7 +304,7 @@ def test_an_operation_is_read_from_the_right(spec: str, resource: str, task: str
     "spec", ["bad", "a_start_0", "a_start_0@n1", "a_start_0@n1=", "a_start_0@n1=x", "a_start@n1=1", "_start_0@n1=1",
              "start_0@n1=1", "a_start_0@=1", "a_start_0@n1=256"],
 )  # fmt: skip
-def test_what_is_no_operation_is_refused_with_an_example(spec: str) -> None:
+def test_invalid_operation_spec_is_rejected_with_an_example(spec: str) -> None:
     with pytest.raises(UsageError, match=r"expected RESOURCE_TASK_INTERVAL@NODE=RC, for instance"):
         parse_operation(spec)
 
@@ -312,7 +312,7 @@ def test_what_is_no_operation_is_refused_with_an_example(spec: str) -> None:
 # --- what would happen
 
 
-def test_after_a_failure_nothing_goes_on_and_the_failure_is_in_the_status(lab: Lab) -> None:
+def test_failure_stops_the_transition_and_appears_in_the_status(lab: Lab) -> None:
     done = lab.run("-S", "-F", "a_start_0@n1=1")
     steps = done.part("Executing Cluster Transition:")
     failed = steps.index("* Resource action: a               start on n1")
@@ -324,14 +324,14 @@ def test_after_a_failure_nothing_goes_on_and_the_failure_is_in_the_status(lab: L
     assert done.code == 0
 
 
-def test_the_document_after_a_failure_shows_what_the_cluster_would_do_next(lab: Lab) -> None:
+def test_output_after_a_failure_yields_the_recovery_transition(lab: Lab) -> None:
     after = lab.path.parent / "after.xml"
     lab.run("-S", "-F", "a_start_0@n1=1", "-O", str(after))
     summary = lab.run("-S", source=("-x", str(after))).part("Transition Summary:")
     assert "* Recover    a       ( n1 -> n2 )" in summary
 
 
-def test_a_start_that_is_not_fatal_counts_as_one_failure_more(lab: Lab) -> None:
+def test_non_fatal_start_failure_increments_the_fail_count(lab: Lab) -> None:
     nvpair = '<nvpair id="o-fatal" name="start-failure-is-fatal" value="false"/><nvpair id="o-fencing"'
     lab.path.write_text(CLUSTER.replace('<nvpair id="o-fencing"', nvpair).replace("a#monitor_10000", "b#start_0"))
     steps = lab.run("-F", "b_start_0@n2=1").part("Executing Cluster Transition:")
@@ -339,23 +339,23 @@ def test_a_start_that_is_not_fatal_counts_as_one_failure_more(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("spec", ["p_start_0@n1=1", "p:0_start_0@n1=1", "P_START_0@N1=1"])
-def test_an_instance_fails_by_its_own_name_or_by_that_of_all_instances(lab: Lab, spec: str) -> None:
+def test_op_fail_matches_an_instance_name_or_its_base_name(lab: Lab, spec: str) -> None:
     steps = lab.run("-F", spec).part("Executing Cluster Transition:")
     assert any(line.startswith("Pretending action") for line in steps)
 
 
-def test_a_failure_that_does_not_come_up_changes_nothing(lab: Lab) -> None:
+def test_op_fail_for_an_unscheduled_action_changes_nothing(lab: Lab) -> None:
     assert lab.run("-F", "a_stop_0@n1=1").out == lab.run("-S").out
 
 
-def test_a_result_that_is_asked_for_ends_the_transition_even_where_it_is_success(lab: Lab) -> None:
+def test_op_fail_ends_the_transition_even_with_a_success_code(lab: Lab) -> None:
     done = lab.run("-F", "a_monitor_0@n1=0")
     steps = done.part("Executing Cluster Transition:")
     assert steps[-1] == "Pretending action 1 failed with rc=0"
     assert "    * a\t(ocf:pacemaker:Dummy):\t Started n1\n" in done.out.partition("Revised Cluster Status:")[2]
 
 
-def test_a_graph_that_can_not_be_carried_out_is_told_and_fails(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_graph_that_cannot_be_executed_is_an_error(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     def circle(cluster: Cluster) -> Graph:
         graph = build_graph(cluster)
         start = next(one for one in graph.synapses if one.actions[0].task_key == "a_start_0")
@@ -370,7 +370,7 @@ def test_a_graph_that_can_not_be_carried_out_is_told_and_fails(lab: Lab, monkeyp
 # --- documents
 
 
-def test_the_input_is_saved_with_what_was_put_in_and_the_output_with_what_came_of_it(lab: Lab) -> None:
+def test_saved_input_has_the_injections_and_saved_output_has_the_results(lab: Lab) -> None:
     saved = lab.path.parent / "in.xml"
     after = lab.saved("-S", "-d", "n2", "-I", str(saved))
     before = Document.from_bytes(saved.read_bytes())
@@ -382,14 +382,14 @@ def test_the_input_is_saved_with_what_was_put_in_and_the_output_with_what_came_o
     assert lab.path.read_text() == CLUSTER, "the document that was read stays as it is"
 
 
-def test_the_result_can_take_the_place_of_the_input(lab: Lab) -> None:
+def test_in_place_overwrites_the_input(lab: Lab) -> None:
     assert lab.run("-X").code == 0
     document = Document.from_bytes(lab.path.read_bytes())
     assert version(document) == ("5", "18"), "each of the eleven operations is a change"
     assert lab.run("-S").part("Executing Cluster Transition:") == []
 
 
-def test_a_packed_document_is_read_and_written_packed(lab: Lab) -> None:
+def test_compressed_cib_is_read_and_written_compressed(lab: Lab) -> None:
     packed = lab.path.parent / "pe-input-1.bz2"
     packed.write_bytes(bz2.compress(CLUSTER.encode()))
     assert lab.run("-X", source=("-x", str(packed))).code == 0
@@ -412,7 +412,7 @@ def test_the_running_cluster_is_never_written_to(lab: Lab, monkeypatch: pytest.M
     assert "--in-place does not change the running cluster: name a file" in done.err
 
 
-def test_documents_that_no_file_holds_are_read_from_standard_input(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cib_can_be_read_from_standard_input(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(CLUSTER.encode())))
     assert "Online: [ n1 n2 ]" in lab.run("-R", source=("-p",)).out
     done = lab.run("-X", source=("-p",))
@@ -442,7 +442,7 @@ def test_documents_that_no_file_holds_are_read_from_standard_input(lab: Lab, mon
         (["-x", "{}/missing.xml"], 66, "Couldn't read"),
     ],
 )
-def test_what_makes_no_sense_is_told_in_a_sentence(lab: Lab, options: list[str], code: int, sentence: str) -> None:
+def test_invalid_arguments_give_a_clear_message(lab: Lab, options: list[str], code: int, sentence: str) -> None:
     done = lab.run(*(option.format(lab.path.parent) for option in options))
     assert (done.code, sentence in done.err) == (code, True), done.err
 
@@ -456,23 +456,21 @@ def test_what_makes_no_sense_is_told_in_a_sentence(lab: Lab, options: list[str],
         ("</cib>", "", "cib.xml"),
     ],
 )
-def test_a_document_that_is_no_configuration_is_refused_with_the_place(
-    lab: Lab, old: str, new: str, sentence: str
-) -> None:
+def test_invalid_cib_is_rejected_with_the_error_location(lab: Lab, old: str, new: str, sentence: str) -> None:
     lab.path.write_text(CLUSTER.replace(old, new))
     done = lab.run("-S")
     assert (done.code, done.out) == (78, "")
     assert sentence in done.err
 
 
-def test_a_document_that_wants_no_check_gets_none_and_that_is_told(lab: Lab) -> None:
+def test_disabled_schema_validation_is_honoured_and_reported(lab: Lab) -> None:
     lab.path.write_text(CLUSTER.replace("pacemaker-3.9", "none"))
     done = lab.run("-R")
     assert done.code == 0
     assert done.err.startswith("Schema validation of configuration is disabled")
 
 
-def test_the_command_looks_for_nothing_that_could_be_freed_as_its_process_ends() -> None:
+def test_command_skips_garbage_collection_at_exit() -> None:
     script = (
         "import gc; from crmsh.tools import simulate as tool; "
         "tool.main = lambda: print(gc.isenabled()) or 5; tool.command()"

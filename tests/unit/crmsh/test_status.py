@@ -1,4 +1,4 @@
-"""The status: text as crm_mon prints it, XML, JSON, filters."""
+"""Tests for status output: crm_mon-compatible text, XML, JSON and filters."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def shown(cib: Path, *options: str) -> str:
     return out.getvalue()
 
 
-def test_the_usual_status_has_summary_nodes_resources_and_failures(cib: Path) -> None:
+def test_default_status_has_summary_nodes_resources_and_failures(cib: Path) -> None:
     text = shown(cib, "--exclude=times", "-r")
     assert text == (
         "Cluster Summary:\n"
@@ -79,7 +79,7 @@ def test_filters_narrow_the_view_to_a_node_or_a_resource(cib: Path) -> None:
     assert "No active resources" in shown(cib, "--node=nosuch")
 
 
-def test_an_unknown_section_is_refused_with_the_nearest_name(cib: Path) -> None:
+def test_unknown_section_is_rejected_with_a_suggestion(cib: Path) -> None:
     out, err = io.StringIO(), io.StringIO()
     code = crm_mon.run(["-1", "--include=atributes"], FileBackend(str(cib)), out, err, colours=False)
     assert code == 64
@@ -123,10 +123,10 @@ def test_fencing_and_failures_read_as_sentences() -> None:
     )
 
 
-def test_names_sort_with_their_numbers_as_numbers() -> None:
+def test_names_are_sorted_in_natural_order() -> None:
     assert sorted(["n10", "n9", "7b", "lxc1"], key=natural) == ["7b", "lxc1", "n9", "n10"]
 
 
-def test_telling_words_are_coloured_for_a_terminal() -> None:
+def test_state_keywords_are_coloured_on_a_terminal() -> None:
     assert coloured("db\t(x):\t FAILED n1") == "db\t(x):\t \x1b[31;1mFAILED\x1b[0m n1"
     assert "\x1b" not in coloured("pendingly started")

@@ -1,4 +1,4 @@
-"""`stonith_admin` asks a device as the cluster does, and tells what devices did."""
+"""`stonith_admin` queries a device as the cluster does, and shows the fencing history."""
 
 import subprocess
 import sys
@@ -23,7 +23,7 @@ case $given in *password=right*) ;; *) echo "Unable to connect/login" >&2; exit 
 """
 
 
-def test_a_device_is_asked_with_its_secrets_and_the_reason_is_that_of_its_monitor(tmp_path: Path) -> None:
+def test_device_query_uses_secrets_and_reports_the_monitor_error(tmp_path: Path) -> None:
     (tmp_path / "cib.xml").write_text(CIB)
     (tmp_path / "fence_board").write_text(AGENT)
     (tmp_path / "fence_board").chmod(0o755)
@@ -45,9 +45,7 @@ def test_a_device_is_asked_with_its_secrets_and_the_reason_is_that_of_its_monito
     assert asked() == (0, "")
 
 
-def test_the_history_names_devices_when_asked_for_more(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_verbose_history_names_the_devices(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     record = FencingView("n2", "reboot", FencingState.SUCCESS, "n1", "n1", "crmd", "board", "", 1000)
     client = SimpleNamespace(fence_history=lambda _target: [record])
     monkeypatch.setattr(stonith_admin, "open_backend", lambda: SimpleNamespace(client=lambda: client))

@@ -1,4 +1,4 @@
-"""Texts that people bring: what `load`, `edit` and `save` make of them."""
+"""Tests for the handling of configuration text by `load`, `edit` and `save`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def load(cib: Path, text: str, method: str = "update") -> Ran:
     return run(cib, f"configure load {method} {file}", "configure save -", force=True)
 
 
-def test_remarks_are_kept_with_their_object_and_loaded_again(cib: Path) -> None:
+def test_comments_stay_with_their_object_across_save_and_load(cib: Path) -> None:
     assert load(cib, REMARKS).out == REMARKS
     kept = cib.read_text()
     assert load(cib, REMARKS, "replace").cib == kept
@@ -38,18 +38,16 @@ def test_remarks_are_kept_with_their_object_and_loaded_again(cib: Path) -> None:
     assert "new disk" not in run(cib, "configure delete disk").cib
 
 
-def test_a_remark_behind_the_last_object_is_not_lost(cib: Path) -> None:
+def test_comment_after_the_last_object_is_kept(cib: Path) -> None:
     assert load(cib, "primitive a Dummy\n# the end").out == "# the end\nprimitive a Dummy\n"
 
 
-def test_remarks_of_the_shell_go_to_the_next_object(cib: Path) -> None:
+def test_comments_entered_in_the_shell_attach_to_the_next_object(cib: Path) -> None:
     ran = run(cib, "configure", "# first", "primitive a Dummy", "primitive b Dummy", "show", force=True)
     assert ran.out == "# first\nprimitive a Dummy\nprimitive b Dummy\n"
 
 
-def test_comments_of_a_document_are_shown_and_stay_until_they_are_edited(
-    cib: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_xml_comments_are_shown_and_kept_until_edited(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     primitives = '<!-- old --><primitive id="a" class="lsb" type="a"/><primitive id="b" class="lsb" type="b"/>'
     cib.write_text(EMPTY.replace("<resources/>", f"<resources>{primitives}</resources>"))
     assert run(cib, "configure show").out == "# old\nprimitive a lsb:a\nprimitive b lsb:b\n"
@@ -61,7 +59,7 @@ def test_comments_of_a_document_are_shown_and_stay_until_they_are_edited(
     assert run(cib, "configure show").out == "# new\nprimitive a lsb:a\nprimitive b lsb:c\n"
 
 
-def test_a_clone_of_an_older_cluster_is_updated_by_the_text_that_shows_it(cib: Path) -> None:
+def test_legacy_clone_is_updated_from_its_show_output(cib: Path) -> None:
     disk = '<master id="disk"><primitive id="d" class="ocf" provider="linbit" type="drbd"/></master>'
     cib.write_text(EMPTY.replace("<resources/>", f"<resources>{disk}</resources>"))
     before = cib.read_text()
@@ -69,13 +67,13 @@ def test_a_clone_of_an_older_cluster_is_updated_by_the_text_that_shows_it(cib: P
     assert "<clone" in load(cib, "clone disk d meta promotable=true").cib
 
 
-def test_a_text_takes_the_place_of_options_with_a_rule_that_it_names(cib: Path) -> None:
+def test_load_replaces_a_named_option_set_that_has_a_rule(cib: Path) -> None:
     night = "rsc_defaults night: \\\n\trule date spec hours=1-4 \\\n\tresource-stickiness={}\n"
     load(cib, night.format(0))
     assert load(cib, night.format(7)).out == night.format(7)
 
 
-def test_options_of_older_clusters_are_upgraded_as_in_a_document(cib: Path) -> None:
+def test_legacy_options_are_upgraded_as_in_xml(cib: Path) -> None:
     ran = load(
         cib,
         "property expected-quorum-votes=2 cluster-infrastructure=openais default-resource-stickiness=100 \\\n"
@@ -90,25 +88,25 @@ def test_options_of_older_clusters_are_upgraded_as_in_a_document(cib: Path) -> N
     )
 
 
-def test_what_an_operation_required_is_asked_of_its_resource(cib: Path) -> None:
+def test_requires_moves_from_an_operation_to_its_resource(cib: Path) -> None:
     ran = load(cib, "primitive st stonith:null op start requires=nothing timeout=9\n")
     assert ran.out == "primitive st stonith:null \\\n\top start timeout=9 interval=0 \\\n\tmeta requires=nothing\n"
 
 
-def test_levels_for_all_nodes_hold_for_those_that_come_later(cib: Path) -> None:
+def test_fencing_levels_for_all_nodes_apply_to_nodes_added_later(cib: Path) -> None:
     devices = "primitive s1 stonith:fence_a\nprimitive s2 stonith:fence_b\n"
     ran = load(cib, f"{devices}fencing_topology s1 s2\n")
     assert not ran.failed
     assert ran.out.endswith("fencing_topology \\\n\tpattern:.* s1 s2\n")
 
 
-def test_of_two_objects_with_one_name_none_gets_lost(cib: Path) -> None:
+def test_duplicate_id_does_not_silently_drop_an_object(cib: Path) -> None:
     ran = load(cib, "primitive a Dummy fake=1\nprimitive a Dummy fake=2\n")
     assert "text.crm:2: 'a' is defined twice in the input; nothing was loaded" in ran.err
     assert ran.cib == EMPTY
 
 
-def test_another_one_may_change_options_while_a_constraint_is_edited(
+def test_options_may_change_concurrently_while_a_constraint_is_edited(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cib = tmp_path / "cib.xml"
@@ -124,7 +122,7 @@ def test_another_one_may_change_options_while_a_constraint_is_edited(
     assert 'value="true"' in edited.cib
 
 
-def test_users_of_older_access_lists_stay_there_and_become_roles_in_newer_ones(cib: Path) -> None:
+def test_legacy_acl_users_are_kept_in_old_schemas_and_converted_in_new_schemas(cib: Path) -> None:
     users = 'role ops \\\n\tread xpath:"/cib"\nuser anna \\\n\twrite ref:web\nuser bob \\\n\trole:ops\n'
     web = "primitive web Dummy\n"
     cib.write_text(EMPTY.replace("pacemaker-3.9", "pacemaker-1.2"))
@@ -137,9 +135,7 @@ def test_users_of_older_access_lists_stay_there_and_become_roles_in_newer_ones(c
     )
 
 
-def test_an_edit_of_what_another_one_changed_meanwhile_is_kept_in_a_file(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_conflicting_edit_is_saved_to_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cib = tmp_path / "cib.xml"
     cib.write_text(TWO_NODES)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
@@ -149,5 +145,5 @@ def test_an_edit_of_what_another_one_changed_meanwhile_is_kept_in_a_file(
     assert "location db-on-beta db 150: beta" in (tmp_path / "cache/crm/edited.crm").read_text()
 
 
-def test_a_file_without_objects_is_told(cib: Path) -> None:
+def test_file_without_objects_is_reported(cib: Path) -> None:
     assert "text.crm contains no objects: nothing was loaded" in load(cib, "").err

@@ -1,4 +1,4 @@
-"""The command line tools on files: output and exit codes."""
+"""Tests for the output and exit codes of the command-line tools on CIB files."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 Captured = pytest.CaptureFixture[str]
 
 
-def test_cibadmin_prints_the_cib_a_section_or_what_an_xpath_matches(cib: Path, capsys: Captured) -> None:
+def test_cibadmin_prints_the_cib_a_section_or_xpath_matches(cib: Path, capsys: Captured) -> None:
     assert cibadmin.main(["-Q", "-o", "nodes"]) == 0
     assert '  <node id="alpha" uname="alpha"/>\n' in capsys.readouterr().out
     assert cibadmin.main(["-Q", "-A", "//primitive[@id='db']"]) == 0
@@ -100,7 +100,7 @@ def test_cibadmin_commits_a_transaction_as_one_change(cib: Path) -> None:
         ("<primitive/>", 70, "expected <cib_command>"),
     ],
 )
-def test_a_transaction_of_which_one_command_is_refused_changes_nothing(
+def test_transaction_with_a_rejected_command_changes_nothing(
     cib: Path, capsys: Captured, last: str, rc: int, told: str
 ) -> None:
     before = cib.read_text()
@@ -109,7 +109,7 @@ def test_a_transaction_of_which_one_command_is_refused_changes_nothing(
     assert cib.read_text() == before
 
 
-def test_what_is_no_transaction_is_not_committed_and_an_empty_one_does_nothing(cib: Path, capsys: Captured) -> None:
+def test_invalid_transaction_is_rejected_and_an_empty_transaction_does_nothing(cib: Path, capsys: Captured) -> None:
     before = cib.read_text()
     assert cibadmin.main(["--commit-transaction", "-X", "<cib/>"]) == 105
     assert "expected <cib_transaction>" in capsys.readouterr().err
@@ -119,13 +119,13 @@ def test_what_is_no_transaction_is_not_committed_and_an_empty_one_does_nothing(c
     assert cib.read_text() == before
 
 
-def test_cibadmin_asks_one_node_only_for_what_it_has(cib: Path, capsys: Captured) -> None:
+def test_cibadmin_accepts_a_node_only_for_queries(cib: Path, capsys: Captured) -> None:
     assert cibadmin.main(["-N", "beta", "-M", "-X", '<primitive id="db" description="x"/>']) == 64
     assert "changes the CIB of all nodes" in capsys.readouterr().err
     assert cibadmin.main(["-N", "beta", "-Q"]) == 102
 
 
-def test_cibadmin_asks_for_force_before_it_empties_anything(cib: Path, capsys: Captured) -> None:
+def test_cibadmin_requires_force_to_erase(cib: Path, capsys: Captured) -> None:
     assert cibadmin.main(["-E"]) == 107
     assert "--force" in capsys.readouterr().err
     assert cibadmin.main(["-E", "--force"]) == 0
@@ -158,16 +158,14 @@ def test_cibadmin_refuses_an_invalid_change_and_names_the_fault(cib: Path, capsy
         (TWO_NODES.replace('value="false"', 'value="true"'), "there is no fencing device"),
     ],
 )
-def test_crm_verify_names_what_is_wrong_with_a_document(
-    tmp_path: Path, capsys: Captured, document: str, said: str
-) -> None:
+def test_crm_verify_reports_configuration_errors(tmp_path: Path, capsys: Captured, document: str, said: str) -> None:
     path = tmp_path / "bad.xml"
     path.write_text(document)
     assert crm_verify.main(["-x", str(path), "-V"]) == 78
     assert said in capsys.readouterr().err
 
 
-def test_crm_verify_is_silent_about_a_sound_configuration(cib: Path, capsys: Captured) -> None:
+def test_crm_verify_is_silent_for_a_valid_configuration(cib: Path, capsys: Captured) -> None:
     assert crm_verify.main(["-L"]) == 0
     assert crm_verify.main(["-x", str(cib.with_name("none.xml"))]) == 66
     assert capsys.readouterr().out == ""
@@ -195,14 +193,14 @@ def test_crm_attribute_reads_writes_and_deletes_options_and_node_attributes(cib:
     assert crm_attribute.main(["-N", "alpha", "-n", "rack", "-G"]) == 105
 
 
-def test_crm_attribute_adds_to_a_value_where_that_is_asked_for(cib: Path, capsys: Captured) -> None:
+def test_crm_attribute_increments_a_value_on_request(cib: Path, capsys: Captured) -> None:
     for value in ("3", "value++", "value+=2"):
         assert crm_attribute.main(["-n", "count", "-v", value, "--score"]) == 0
     crm_attribute.main(["-n", "count", "-G", "-q"])
     assert capsys.readouterr().out == "6\n"
 
 
-def test_crm_standby_says_off_where_nothing_is_set(cib: Path, capsys: Captured) -> None:
+def test_crm_standby_defaults_to_off(cib: Path, capsys: Captured) -> None:
     assert crm_attribute.main_standby(["-N", "alpha", "-G"]) == 0
     assert capsys.readouterr().out == "scope=status name=standby value=off\n"
     assert crm_attribute.main_standby(["-N", "alpha", "-v", "on"]) == 0
@@ -233,7 +231,7 @@ def test_crm_resource_lists_locates_and_moves(cib: Path, capsys: Captured) -> No
     assert crm_resource.main(["-W", "-r", "nosuch"]) == 105
 
 
-def test_crm_resource_tells_an_agents_metadata_without_a_cluster(cib: Path, capsys: Captured) -> None:
+def test_crm_resource_prints_agent_metadata_without_a_cluster(cib: Path, capsys: Captured) -> None:
     assert crm_resource.main(["--show-metadata", "ocf:pacekeeper:IPaddr2"]) == 0
     assert '<resource-agent name="IPaddr2"' in capsys.readouterr().out
     assert crm_resource.main(["--show-metadata", "ocf:pacekeeper:IPaddr3"]) == 105
@@ -260,7 +258,7 @@ def test_crmadmin_lists_nodes(cib: Path, capsys: Captured) -> None:
     assert capsys.readouterr().out == "cluster node: alpha (alpha)\ncluster node: beta (beta)\n"
 
 
-def test_tools_say_when_the_cluster_does_not_run(
+def test_tools_report_that_the_cluster_is_not_running(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Captured
 ) -> None:
     monkeypatch.delenv("CIB_file", raising=False)
@@ -280,7 +278,7 @@ def test_crm_reads_a_file_of_commands_and_reports_the_line(cib: Path, tmp_path: 
     assert crm.main(["-f", str(tmp_path / "none")]) == 2
 
 
-def test_crm_takes_an_argument_with_blanks_as_one_word(cib: Path, capsys: Captured) -> None:
+def test_crm_treats_an_argument_with_spaces_as_one_word(cib: Path, capsys: Captured) -> None:
     assert crm.main(["configure", "primitive", "a", "Dummy", "params", "fake=two words"]) == 0
     assert crm.main(["configure", "show", "a"]) == 0
     assert capsys.readouterr().out == 'primitive a Dummy \\\n\tparams fake="two words"\n'
@@ -313,7 +311,7 @@ def test_options_can_be_bundled_attached_or_separate() -> None:
 
 
 @pytest.mark.parametrize("value", ["plain", "it's", 'a "b"', """it's a "b\""""])
-def test_any_text_can_be_looked_for(value: str) -> None:
+def test_any_text_can_be_used_in_a_query(value: str) -> None:
     root = etree.Element("x")
     for one in (value, "another"):
         etree.SubElement(root, "nvpair", name=one)
@@ -332,7 +330,7 @@ ROOT = Path(__file__).parents[3]
         (cibadmin.main, ["-Q"]),
     ],
 )
-def test_a_tool_asks_the_node_that_the_environment_names(
+def test_tool_connects_to_the_node_selected_by_the_environment(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: Captured,
@@ -344,7 +342,7 @@ def test_a_tool_asks_the_node_that_the_environment_names(
     assert str(tmp_path) in capsys.readouterr().err
 
 
-def test_a_command_that_ends_at_once_has_written_everything_and_tells_what_it_could_not() -> None:
+def test_fast_exit_flushes_output_and_reports_write_errors() -> None:
     code = (
         f"import sys; sys.path.insert(0, {str(ROOT)!r}); from crmsh.invocation.tool_runner import exit_quickly;"
         "sys.stdout.write('x' * 1_000); sys.stderr.write('told'); exit_quickly(7)"
@@ -360,7 +358,7 @@ def test_a_command_that_ends_at_once_has_written_everything_and_tells_what_it_co
 
 
 @pytest.mark.parametrize(("closed", "written"), [(">&-", (b"", b"")), ("2>&-", (b"OK\n", b""))])
-def test_a_tool_works_where_its_caller_closed_a_stream(closed: str, written: tuple[bytes, bytes]) -> None:
+def test_tool_works_with_a_closed_standard_stream(closed: str, written: tuple[bytes, bytes]) -> None:
     root = str(ROOT)
     code = (
         f"import sys; sys.path.insert(0, {root!r}); from crmsh.tools.crm_error import main; sys.exit(main(['-X', '0']))"
@@ -370,7 +368,7 @@ def test_a_tool_works_where_its_caller_closed_a_stream(closed: str, written: tup
     assert (done.returncode, done.stdout, done.stderr) == (0, *written)
 
 
-def test_crm_resource_lists_constraints_with_both_ends_and_tells_loops(cib: Path, capsys: Captured) -> None:
+def test_crm_resource_lists_constraints_in_both_directions_and_reports_loops(cib: Path, capsys: Captured) -> None:
     colocations = "".join(
         f'<rsc_colocation id="c-{one}-{other}" rsc="{one}" with-rsc="{other}" score="5"/>'
         for one, other in (("site", "db"), ("db", "site"))
@@ -402,7 +400,7 @@ def test_crm_resource_lists_operations_as_text_and_xml(cib: Path, capsys: Captur
     assert '<operation op="web_start_0" node="alpha" call="7" rc="0" status="Done" rsc="web"' in capsys.readouterr().out
 
 
-def test_crm_attribute_adds_to_a_value_and_answers_in_xml(cib: Path, capsys: Captured) -> None:
+def test_crm_attribute_increments_a_value_with_xml_output(cib: Path, capsys: Captured) -> None:
     assert crm_attribute.main(["-n", "batch-limit", "-v", "5"]) == 0
     assert crm_attribute.main(["-n", "batch-limit", "-v", "value+=2", "--output-as=xml"]) == 0
     assert '<status code="0" message="OK"/>' in capsys.readouterr().out
@@ -413,14 +411,12 @@ def test_crm_attribute_adds_to_a_value_and_answers_in_xml(cib: Path, capsys: Cap
 
 
 @pytest.mark.parametrize("options", [["-sL"], ["-LS"], ["--live-check", "--run"], []])
-def test_crm_simulate_works_on_the_cluster_where_no_file_is_named(
-    cib: Path, capsys: Captured, options: list[str]
-) -> None:
+def test_crm_simulate_defaults_to_the_live_cluster(cib: Path, capsys: Captured, options: list[str]) -> None:
     assert crm_simulate.main(options) == 0
     assert "Current cluster status:" in capsys.readouterr().out
 
 
-def test_crm_resource_says_why_a_resource_does_not_run(cib: Path, capsys: Captured) -> None:
+def test_crm_resource_explains_why_a_resource_is_stopped(cib: Path, capsys: Captured) -> None:
     assert crm_resource.main(["-p", "target-role", "-v", "Stopped", "--meta", "-r", "db"]) == 0
     capsys.readouterr()
     assert crm_resource.main(["--why", "-r", "db"]) == 0
@@ -433,9 +429,7 @@ def test_crm_resource_says_why_a_resource_does_not_run(cib: Path, capsys: Captur
     assert capsys.readouterr().out == "Resource vip is running on host alpha\n"
 
 
-def test_crm_resource_says_where_a_resource_failed_too_often_and_how_its_start_ended(
-    cib: Path, capsys: Captured
-) -> None:
+def test_crm_resource_reports_failure_limits_and_the_start_result(cib: Path, capsys: Captured) -> None:
     history = (
         '<lrm_resource id="db" class="ocf" provider="heartbeat" type="Dummy"><lrm_rsc_op id="db_last_failure_0" '
         'operation_key="db_start_0" operation="start" call-id="9" rc-code="1" op-status="0" interval="0" '
@@ -471,9 +465,7 @@ def guarded(cib: Path) -> Path:
     return cib
 
 
-def test_cib_user_limits_what_the_tools_read_and_change(
-    guarded: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_cib_user_applies_acls_to_the_tools(guarded: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CIB_user", "operator")
     capsys.readouterr()
     assert cibadmin.main(["-Q"]) == 0
@@ -489,7 +481,7 @@ def test_cib_user_limits_what_the_tools_read_and_change(
     assert cibadmin.main(["-Q", "-U", "stranger"]) == 4
 
 
-def test_cibadmin_marks_what_a_user_may_do(guarded: Path, capsys: Captured) -> None:
+def test_cibadmin_annotates_a_users_permissions(guarded: Path, capsys: Captured) -> None:
     capsys.readouterr()
     assert cibadmin.main(["-Q", "-A", "//primitive[@id='db']", "-Stext", "-U", "operator"]) == 0
     said, mark, element = capsys.readouterr().out.splitlines()[:3]
@@ -508,11 +500,11 @@ def test_cibadmin_marks_what_a_user_may_do(guarded: Path, capsys: Captured) -> N
     ("arguments", "rc"), [(["-Q", "-S"], 64), (["-Q", "-Sred", "-U", "x"], 64), (["-B", "-S", "-U", "x"], 64),
                           (["-Q", "-S", "-U", "root"], 78)],
 )  # fmt: skip
-def test_show_access_says_what_is_wrong_with_the_question(guarded: Path, arguments: list[str], rc: int) -> None:
+def test_show_access_reports_invalid_arguments(guarded: Path, arguments: list[str], rc: int) -> None:
     assert cibadmin.main(arguments) == rc
 
 
-def test_cibadmin_finds_the_section_of_what_is_given_without_one(cib: Path, capsys: Captured) -> None:
+def test_cibadmin_infers_the_section_from_its_input(cib: Path, capsys: Captured) -> None:
     resources = '<resources><primitive id="n" class="lsb" type="x"/></resources>'
     assert cibadmin.main(["-C", "-X", resources]) == 0
     assert cibadmin.main(["-M", "-c", "-X", '<tag id="t"><obj_ref id="n"/></tag>']) == 0
@@ -535,7 +527,7 @@ def test_a_compressed_file_is_changed_and_stays_compressed(
     assert "in the format that its suffix indicates" in capsys.readouterr().err
 
 
-def test_a_change_of_a_file_keeps_the_record_of_the_clusters_last_one(cib: Path) -> None:
+def test_changing_a_file_preserves_the_last_update_metadata(cib: Path) -> None:
     assert cibadmin.main(["-M", "-X", '<primitive id="db" description="x"/>']) == 0
     record = 'cib-last-written="Mon Jan  5 10:00:00 2026" update-origin="alpha" update-client="crm"'
     assert record in cib.read_text()

@@ -1,4 +1,4 @@
-"""The tools as other people's programs call them: what is on which stream, and with which exit code."""
+"""Tests for the output streams and exit codes that third-party callers of the tools rely on."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ def call(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capture
     return run
 
 
-def test_that_a_resource_does_not_run_is_no_answer(call: Call) -> None:
+def test_not_running_message_is_not_on_standard_output(call: Call) -> None:
     assert call("crm_resource -W -r d") == (0, "", "resource d is NOT running\n")
     assert call("crm_resource -W -r d -Q") == (0, "", "")
 
 
-def test_quiet_leaves_out_what_was_done_and_not_what_was_asked(call: Call) -> None:
+def test_quiet_suppresses_confirmations_but_not_query_results(call: Call) -> None:
     for options in ("-B -N n1 -u PT1H", "--clear", "-m -d y", "-m -p x -v 1"):
         assert call(f"crm_resource -r d --quiet {options}") == (0, "", "")
     assert call("crm_resource -r d -Q -m -g x") == (0, "1\n", "")
@@ -68,7 +68,7 @@ def test_quiet_leaves_out_what_was_done_and_not_what_was_asked(call: Call) -> No
     ["crm_mon -bD1", "crm_verify -L", "crm_simulate -L", "crm_attribute -n stonith-enabled", "crm_standby -N n1 -G",
      "crm_failcount -N n1 -r a -G", "crm_master -N n1 -r s -G -d 0"],
 )  # fmt: skip
-def test_a_superfluous_word_is_passed_over(call: Call, line: str) -> None:
+def test_extra_argument_is_ignored(call: Call, line: str) -> None:
     code, out, err = call(f"{line} 2")
     assert (code, out) == (0, call(line)[1])
     assert ("belong to no option: 2" in err) == (not line.startswith("crm_mon"))
@@ -80,7 +80,7 @@ def test_a_property_is_deleted_as_hawk_does_it_and_only_once(call: Call) -> None
     assert call(line) == (0, "", "")
 
 
-def test_a_word_that_names_a_node_is_not_passed_over(call: Call) -> None:
+def test_extra_argument_that_names_a_node_is_rejected(call: Call) -> None:
     assert call("crm_standby -v on n1") == (
         64,
         "",
@@ -101,7 +101,7 @@ def test_a_clone_that_may_not_be_promoted_is_disabled(call: Call) -> None:
     assert answer.xpath("//clone[@disabled='true']/@id") == ["sc"]
 
 
-def test_fail_counts_go_by_the_name_of_what_holds_the_resource(call: Call) -> None:
+def test_fail_counts_can_be_queried_by_parent_resource(call: Call) -> None:
     assert [call(f"crm_failcount -N N1 -qG -r {name}")[1] for name in "cgad"] == ["5\n", "5\n", "2\n", "0\n"]
     assert call("crm_failcount -N n1 -D -r c -n start") == (0, "Cleaned up a on n1\nCleaned up b on n1\n", "")
     assert call("crm_failcount -N n1 -qG -r c")[1] == "2\n"
@@ -112,7 +112,7 @@ def test_fail_counts_go_by_the_name_of_what_holds_the_resource(call: Call) -> No
 @pytest.mark.parametrize(
     "line", ["crm_failcount -G -r a -N n9", "crm_failcount -D -r no -N n1", "crm_resource -C -N n9"]
 )
-def test_a_name_that_is_not_there_is_told(call: Call, line: str) -> None:
+def test_unknown_name_is_reported(call: Call, line: str) -> None:
     assert call(line)[:2] == (105, "")
 
 
@@ -123,7 +123,7 @@ def test_a_section_is_deleted_by_its_bare_element(call: Call, name: str) -> None
         assert call(f"cibadmin -Q -o {name}")[0] == 105
 
 
-def test_a_section_stays_where_it_is_needed_or_children_are_named(call: Call) -> None:
+def test_section_is_kept_if_required_or_if_children_are_specified(call: Call) -> None:
     assert call("cibadmin -D -X <constraints/>")[0] == 78
     assert call("""cibadmin -D -X '<tags><tag id="t"/></tags>'""")[0] == call("cibadmin -D -o tags -X <tags/>")[0] == 0
     assert etree.fromstring(call("cibadmin -Q -o tags")[1]).xpath("tag/@id") == ["u"]
@@ -132,13 +132,13 @@ def test_a_section_stays_where_it_is_needed_or_children_are_named(call: Call) ->
 
 
 @pytest.mark.parametrize("option", ["-i", "-F"])
-def test_a_simulation_goes_on_without_a_result_that_it_cannot_read(call: Call, option: str) -> None:
+def test_simulation_skips_an_invalid_injected_result(call: Call, option: str) -> None:
     code, out, err = call(f"crm_simulate -LS {option} d_monitor_0@n1=success")
     assert (code, out) == (0, call("crm_simulate -LS")[1])
     assert err.startswith("Invalid operation spec: d_monitor_0@n1=success")
 
 
-def test_cibsecret_deletes_a_parameter_that_is_no_secret(call: Call) -> None:
+def test_cibsecret_deletes_a_non_secret_parameter(call: Call) -> None:
     assert call("cibsecret delete d fake") == call("cibsecret delete d fake") == (0, "", "")
     assert call("crm_resource -r d -g fake")[0] == 105
 
@@ -163,7 +163,7 @@ XML_ANSWERS = {
 
 
 @pytest.mark.parametrize(("line", "path"), XML_ANSWERS.items())
-def test_answers_in_xml_have_the_elements_that_programs_look_for(call: Call, line: str, path: str) -> None:
+def test_xml_output_has_the_elements_that_clients_expect(call: Call, line: str, path: str) -> None:
     code, out, err = call(f"{line} --output-as xml")
     answer = etree.fromstring(out)
     assert (code, err) == (0, "")
@@ -174,7 +174,7 @@ def test_answers_in_xml_have_the_elements_that_programs_look_for(call: Call, lin
         etree.RelaxNG(etree.parse(PACEMAKERS_SCHEMA)).assertValid(answer)
 
 
-def test_a_device_needs_nothing_that_the_cluster_gives() -> None:
+def test_device_does_not_require_parameters_that_the_cluster_supplies() -> None:
     parameters = "".join(f'<parameter name="{name}" required="1"/>' for name in ("action", "ip", "plug", "port"))
     text = f'<resource-agent name="f"><parameters>{parameters}</parameters><actions/></resource-agent>'.encode()
     told = etree.fromstring(as_device(text))

@@ -1,4 +1,4 @@
-"""What a person can do before anything is changed: try out, compare, take back, ask why."""
+"""Tests for previewing and reverting changes: dry runs, undo, redo, earlier versions and `explain`."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         ("configure set vip.ip 192.0.2.10 --dry-run", []),
     ],
 )
-def test_a_dry_run_tells_what_would_change_and_changes_nothing(
+def test_dry_run_shows_changes_without_applying_them(
     cib: Path, capsys: pytest.CaptureFixture[str], line: str, changes: list[str]
 ) -> None:
     assert main(line.split()) == 0
@@ -52,19 +52,19 @@ def test_a_dry_run_tells_what_would_change_and_changes_nothing(
     assert cib.read_text() == TWO_NODES
 
 
-def test_what_the_cluster_itself_has_to_do_can_not_be_tried(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_dry_run_rejects_cluster_actions(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["resource", "cleanup", "vip", "--dry-run"]) == 1
     assert "--dry-run shows configuration changes only" in capsys.readouterr().err
 
 
-def test_a_commit_can_be_tried_and_the_changes_stay_pending(cib: Path) -> None:
+def test_dry_run_commit_leaves_changes_pending(cib: Path) -> None:
     ran = run(cib, "configure", "primitive x Dummy", "commit --dry-run", "show changed", "undo")
     assert "will start x on alpha" in ran.out
     assert ran.out.endswith("primitive x Dummy\n")
     assert 'id="x"' not in ran.cib
 
 
-def test_changes_are_taken_back_and_made_again_one_command_at_a_time(cib: Path) -> None:
+def test_undo_and_redo_work_one_command_at_a_time(cib: Path) -> None:
     ran = run(cib, "configure", "delete db", "primitive x Dummy", "undo", "show type:primitive", "undo", "redo", "diff")
     assert [line for line in ran.out.splitlines() if line.startswith("primitive")][:2] == [
         "primitive vip IPaddr2 \\",
@@ -78,14 +78,14 @@ def test_changes_are_taken_back_and_made_again_one_command_at_a_time(cib: Path) 
     assert 'id="x"' not in ran.cib
 
 
-def test_after_a_new_change_what_was_undone_can_not_be_done_again(cib: Path) -> None:
+def test_new_change_clears_the_redo_history(cib: Path) -> None:
     ran = run(cib, "configure", "delete db", "undo", "primitive x Dummy", "redo", "undo", "undo")
     assert "there is nothing to redo" in ran.err
     assert "there is nothing to undo" in ran.err
     assert ran.cib == TWO_NODES
 
 
-def test_a_resource_is_explained_in_force_and_as_it_would_be(cib: Path) -> None:
+def test_explain_covers_the_active_and_the_pending_configuration(cib: Path) -> None:
     assert run(cib, "explain vip beta").out.startswith("vip is not on beta because beta is offline")
     ran = run(cib, "configure", "location away db -inf: alpha", "explain db alpha", "undo")
     assert ran.out.startswith("db is not on alpha because")
@@ -114,7 +114,7 @@ def test_an_earlier_version_becomes_the_working_copy(
     assert "there is no checkpoint '9'" in ran.err
 
 
-def test_waiting_can_be_asked_for_behind_a_single_command(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_wait_option_can_follow_a_single_command(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     waited: list[bool] = []
     monkeypatch.setattr(
         "crmsh.levels.command_progress.reporting_outcome",
@@ -125,9 +125,7 @@ def test_waiting_can_be_asked_for_behind_a_single_command(cib: Path, monkeypatch
 
 
 @pytest.mark.parametrize(("interactive", "told"), [(True, True), (False, False)])
-def test_a_person_is_told_what_the_cluster_does_on_account_of_a_command(
-    cib: Path, interactive: bool, told: bool
-) -> None:
+def test_interactive_command_reports_the_resulting_cluster_actions(cib: Path, interactive: bool, told: bool) -> None:
     class Cluster(FileBackend):
         """Answers as a running cluster would, from a file."""
 

@@ -1,4 +1,4 @@
-"""What is said about a line while it is typed."""
+"""Tests for the error marks and hints that the shell shows during typing."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str
         ("", ""),
     ],
 )
-def test_where_nothing_is_wrong_the_word_under_way_is_explained(session: ShellSession, line: str, text: str) -> None:
+def test_valid_line_shows_a_hint_for_the_current_word(session: ShellSession, line: str, text: str) -> None:
     said = hint_for(session, line)
     assert not said.is_mistake
     assert text in said.text
@@ -89,7 +89,7 @@ def test_lines_that_a_backslash_joins_are_one_line(session: ShellSession) -> Non
     assert "error" not in {span.style for span in spans(session, many)}
 
 
-def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_agent_does_not_block_typing(monkeypatch: pytest.MonkeyPatch) -> None:
     known = AgentMetadata("x", "1", "", "", (), ())
 
     may_answer = threading.Event()
@@ -111,7 +111,7 @@ def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.M
     assert len(ready) == 1
 
 
-def test_what_was_read_is_read_again_unless_something_was_done_to_it(session: ShellSession, tmp_path: Path) -> None:
+def test_working_copy_is_refreshed_unless_modified(session: ShellSession, tmp_path: Path) -> None:
     assert "new" not in session.copy.names()
     (tmp_path / "cib.xml").write_text(TWO_NODES.replace('id="db"', 'id="new"'))
     session.expire_copy(age_s=60)
@@ -124,7 +124,7 @@ def test_what_was_read_is_read_again_unless_something_was_done_to_it(session: Sh
     assert "x" in session.copy.names()
 
 
-def test_lines_with_secrets_are_not_kept_for_later_sessions(tmp_path: Path) -> None:
+def test_lines_with_secrets_are_not_saved_in_the_history(tmp_path: Path) -> None:
     history = SecretFilteringHistory(str(tmp_path / "history"))
     lines = [
         "primitive f stonith:fence_x password=geheim",

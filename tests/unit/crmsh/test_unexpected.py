@@ -1,4 +1,4 @@
-"""Errors of the shell itself end neither a session nor a file of commands."""
+"""An internal error in the shell does not end a session or a script."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def commands(path: Path) -> list[str]:
     return ["-f", str(path.parent / "commands")]
 
 
-def test_an_unexpected_error_takes_one_line_and_the_session_goes_on(
+def test_internal_error_prints_one_line_and_the_session_continues(
     cib: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert crm.main(commands(cib)) == 1
@@ -45,12 +45,12 @@ def test_an_unexpected_error_takes_one_line_and_the_session_goes_on(
     assert kept.stat().st_mode & 0o777 == 0o600
 
 
-def test_debug_shows_where_in_the_program_it_was(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_debug_shows_the_traceback(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert crm.main(["-d", *commands(cib)]) == 1
     assert "in broken" in capsys.readouterr().err
 
 
-def test_regression_output_has_the_lines_that_were_read(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_regression_mode_echoes_input_lines(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (cib.parent / "commands").write_text("# what\n\nconfigure\n show \\\n  db\n# end")
     assert crm.main(["-R", "-f", str(cib.parent / "commands")]) == 0
     assert capsys.readouterr().out == (
@@ -58,7 +58,7 @@ def test_regression_output_has_the_lines_that_were_read(cib: Path, capsys: pytes
     )
 
 
-def test_shortened_names_are_for_hands_and_not_for_files(
+def test_abbreviations_work_interactively_but_not_in_scripts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "cib.xml").write_text(TWO_NODES)

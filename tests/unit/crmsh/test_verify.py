@@ -1,4 +1,4 @@
-"""`crm_verify` as programs and people use it: its verdict, its words, and what agents advise."""
+"""Tests for the exit status, messages and agent advice of `crm_verify`."""
 
 from __future__ import annotations
 
@@ -43,12 +43,12 @@ def document(resources: str = "", nodes: str = "", options: str = UNFENCED, vers
     )
 
 
-def test_a_sound_configuration_is_passed_in_silence(capsys: Captured) -> None:
+def test_valid_configuration_passes_silently(capsys: Captured) -> None:
     assert crm_verify.main(["-X", document(PRIMITIVE.format(""))]) == 0
     assert capsys.readouterr().err == ""
 
 
-def test_a_warning_that_pacemaker_has_as_well_makes_a_configuration_need_attention(capsys: Captured) -> None:
+def test_warning_shared_with_pacemaker_is_reported_as_needing_attention(capsys: Captured) -> None:
     twins = '<node id="1" uname="n"/><node id="2" uname="n"/>'
     assert crm_verify.main(["-X", document(nodes=twins)]) == 78
     assert capsys.readouterr().err == "Configuration may need attention (-V may provide more detail)\n"
@@ -56,9 +56,7 @@ def test_a_warning_that_pacemaker_has_as_well_makes_a_configuration_need_attenti
     assert "warning: line 1: node '2': another node is also named 'n'" in capsys.readouterr().err
 
 
-def test_a_program_that_pipes_a_configuration_gets_no_advice_of_agents(
-    capsys: Captured, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_piped_configuration_gets_no_agent_advice(capsys: Captured, monkeypatch: pytest.MonkeyPatch) -> None:
     text = document(PRIMITIVE.format('<operations><op id="o" name="start" interval="0" timeout="3s"/></operations>'))
     monkeypatch.setattr(crm_verify, "standard_input", text.encode)
     assert (crm_verify.main(["-VV", "-p"]), capsys.readouterr().err) == (0, "")
@@ -80,7 +78,7 @@ def test_likely_typos_are_always_printed_and_other_advice_only_on_request(capsys
     )
 
 
-def test_programs_find_the_classic_sentences(capsys: Captured) -> None:
+def test_summary_messages_match_pacemaker(capsys: Captured) -> None:
     text = document(nodes='<node id="1" uname="n1"/>', options="")
     assert crm_verify.main(["--output-as=xml", "-X", text]) == 78
     answer = capsys.readouterr().out
@@ -89,14 +87,14 @@ def test_programs_find_the_classic_sentences(capsys: Captured) -> None:
     assert "<error>Configuration invalid</error>" in answer
 
 
-def test_a_configuration_that_no_later_version_takes_needs_attention(capsys: Captured) -> None:
+def test_configuration_unsupported_by_later_versions_needs_attention(capsys: Captured) -> None:
     gone = '<primitive id="n" class="nagios" type="x"><operations id="o"/></primitive>'
     same = '<primitive id="b" class="ocf" provider="own" type="Own"><operations id-ref="o"/></primitive>'
     assert crm_verify.main(["-V", "-X", document(gone + same)]) == 78
     assert "the CIB cannot be upgraded beyond pacemaker-3.10" in capsys.readouterr().err
 
 
-def test_a_configuration_that_cannot_be_brought_to_its_present_form_is_invalid(capsys: Captured) -> None:
+def test_configuration_that_cannot_be_upgraded_is_invalid(capsys: Captured) -> None:
     rule = '<rule id="r" score="1"><expression id="e" attribute="x" operation="defined"/></rule>'
     gone = f'{rule}<nvpair id="votes" name="expected-quorum-votes" value="2"/>'
     same = PRIMITIVE.format(
@@ -109,6 +107,6 @@ def test_a_configuration_that_cannot_be_brought_to_its_present_form_is_invalid(c
     assert "rule: attribute 'id-ref' refers to 'r', which does not exist" in told
 
 
-def test_without_a_source_there_is_nothing_to_check(capsys: Captured) -> None:
+def test_input_source_is_required(capsys: Captured) -> None:
     assert crm_verify.main([]) == 1
     assert "No configuration source specified" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""The launcher and the process that it asks: a tool that runs there is like one that was started by itself."""
+"""A tool that the launcher runs in the preloaded tool server behaves as it does in a standalone process."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def place(cold: Place) -> Place:
     return cold
 
 
-def test_a_tool_gets_what_its_caller_has(place: Place) -> None:
+def test_tool_inherits_the_callers_context(place: Place) -> None:
     done = place.call("show", "a b", "", "ü", shell='export TZ=Asia/Tokyo; umask 027; exec "$@"', stdin="from a pipe\n")
     assert done.stdout.splitlines() == [
         "arguments ['show', 'a b', '', 'ü']",
@@ -117,14 +117,14 @@ def test_a_tool_gets_what_its_caller_has(place: Place) -> None:
     assert (done.returncode, done.stderr) == (3, "an error line\n")
 
 
-def test_calls_after_each_other_leave_nothing_behind(place: Place) -> None:
+def test_consecutive_calls_share_no_state(place: Place) -> None:
     assert {place.call("count").stdout for _ in range(12)} == {"1\n"}
     place.call("show", "first", shell='WORD=red; export WORD; umask 0; cd /; exec "$@"')
     assert "in /usr, umask 022, WORD=grün" in place.call("show", shell='umask 022; exec "$@"').stdout
     assert {_directory(pid) for pid in place.workers()} <= {"/", ""}, "nothing keeps a disk busy"
 
 
-def test_an_end_by_exit_and_by_an_error_is_passed_on(place: Place) -> None:
+def test_exit_status_and_exceptions_are_propagated(place: Place) -> None:
     assert place.call("end", "7").returncode == 7
     assert place.call("end", "").returncode == 0
     failed = place.call("fail")
@@ -132,21 +132,21 @@ def test_an_end_by_exit_and_by_an_error_is_passed_on(place: Place) -> None:
     assert failed.stderr.splitlines()[-1] == "LookupError: a defect"
 
 
-def test_an_answer_that_cannot_be_written_is_told(place: Place) -> None:
+def test_output_write_error_is_reported(place: Place) -> None:
     done = place.call("show", shell='exec "$@" >/dev/full')
     assert done.returncode == 120
     assert "show: could not write all output: [Errno 28] No space left on device" in done.stderr
     assert [place.call("end", "0").stdout for _ in range(4)] == [""] * 4, "nobody else gets it"
 
 
-def test_many_at_once_do_not_wait_for_each_other(place: Place, tmp_path: Path) -> None:
+def test_concurrent_calls_do_not_block_each_other(place: Place, tmp_path: Path) -> None:
     """Each ends only when all of them have begun."""
     with ThreadPoolExecutor(12) as pool:
         calls = pool.map(lambda _: place.call("meet", str(tmp_path), "12"), range(12))
         assert [done.returncode for done in calls] == [0] * 12
 
 
-def test_the_output_ends_with_the_tool(place: Place) -> None:
+def test_output_is_closed_when_the_tool_exits(place: Place) -> None:
     """What reads it would wait for ever if the process kept it open."""
     assert place.call("end", "0", shell='x=$("$@" | cat); echo "got $x"').stdout == "got \n"
 
@@ -164,7 +164,7 @@ def test_a_signal_ends_the_tool_and_the_launcher(place: Place, tmp_path: Path, n
     assert place.call("end", "5").returncode == 5, "there is another process for the next call"
 
 
-def test_a_tool_whose_launcher_was_killed_ends(place: Place, tmp_path: Path) -> None:
+def test_tool_exits_when_its_launcher_is_killed(place: Place, tmp_path: Path) -> None:
     mark = tmp_path / "pid"
     with subprocess.Popen([place.bin / "sleep", "60", mark], env=place.environment) as launcher:
         pid = _written(mark)
@@ -172,7 +172,7 @@ def test_a_tool_whose_launcher_was_killed_ends(place: Place, tmp_path: Path) -> 
     _gone(pid)
 
 
-def test_reading_what_never_ends_is_ended_by_a_signal() -> None:
+def test_signal_interrupts_a_blocked_read() -> None:
     def heard(*_signal: object) -> None:
         raise InterruptedError
 
@@ -189,7 +189,7 @@ def test_reading_what_never_ends_is_ended_by_a_signal() -> None:
         signal.signal(signal.SIGALRM, before)
 
 
-def test_a_closed_stream_is_an_empty_one(place: Place) -> None:
+def test_closed_stream_is_treated_as_empty(place: Place) -> None:
     place.alone('all=$(readlink /proc/$$/fd/[012])\necho "$all" >"$2"')
     place.call("show", place.run_directory / "streams", shell='exec "$@" <&- >&- 2>&-')
     assert (place.run_directory / "streams").read_text() == "/dev/null\n" * 3
@@ -208,7 +208,7 @@ def test_a_closed_stream_is_an_empty_one(place: Place) -> None:
         "--rgid=12345 --keep-groups",
     ],
 )
-def test_who_has_other_rights_than_the_process_runs_the_tool_himself(place: Place, fewer: str) -> None:
+def test_caller_with_different_privileges_runs_the_tool_standalone(place: Place, fewer: str) -> None:
     assert place.call("show", "a", shell=f'exec setpriv {fewer} "$@"').stdout == "by itself: show a\n"
 
 
@@ -218,7 +218,7 @@ def test_a_tool_has_the_groups_of_its_caller_and_no_others(place: Place, chosen:
     assert place.call("limits", shell=f'exec setpriv {chosen} "$@"').stdout.endswith(f"(0, {groups})\n")
 
 
-def test_limits_priority_and_processors_are_the_callers(place: Place) -> None:
+def test_tool_inherits_limits_priority_and_cpu_affinity(place: Place) -> None:
     """As a process tells that was started by the same shell."""
     limits = "ulimit -n 77; ulimit -c 0; ulimit -t 1000; nice -n 5 taskset -c 0"
     told = place.call("limits", shell=f'{limits} "$@"').stdout
@@ -252,15 +252,15 @@ def test_a_signal_that_the_caller_ignores_does_nothing(place: Place, tmp_path: P
     ],
     ids=["needs a terminal", "unknown", "closed stream", "few files", "other characters", "other files"],
 )
-def test_what_another_process_cannot_do_the_launcher_does(place: Place, command: tuple[str, ...], shell: str) -> None:
+def test_tool_that_needs_its_own_process_runs_standalone(place: Place, command: tuple[str, ...], shell: str) -> None:
     assert place.call(*command, shell=shell).stdout == f"by itself: {command[0]} a\n"
 
 
-def test_a_file_that_only_the_caller_has_is_read_by_its_own_process(place: Place) -> None:
+def test_file_visible_only_to_the_caller_is_read_standalone(place: Place) -> None:
     assert place.call("show", shell='"$@" <(echo text)').stdout.startswith("by itself: show /dev/fd/")
 
 
-def test_without_the_process_tools_start_by_themselves(cold: Place) -> None:
+def test_tools_run_standalone_without_the_server(cold: Place) -> None:
     assert cold.call("show", "a", "b").stdout == "by itself: show a b\n"
     cold.serve()
     assert cold.call("show", "a", "b").stdout != "by itself: show a b\n"
@@ -269,7 +269,7 @@ def test_without_the_process_tools_start_by_themselves(cold: Place) -> None:
     assert cold.call("show", "a", "b").stdout == "by itself: show a b\n"
 
 
-def test_the_tool_runs_alone_when_a_node_of_another_version_sends_it_elsewhere(cold: Place) -> None:
+def test_tool_runs_standalone_when_redirected_by_another_version(cold: Place) -> None:
     """Until the node is started anew after an installation, its processes are those of the version before."""
     with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor(1) as pool:
         listener.bind(str(cold.run_directory / "tools.socket"))
@@ -288,7 +288,7 @@ def test_after_a_new_installation_the_old_tools_are_not_used(cold: Place) -> Non
     assert cold.call("show", "a").stdout == "by itself: show a\n"
 
 
-def test_a_process_that_hangs_holds_nobody_up(cold: Place, tmp_path: Path) -> None:
+def test_hung_server_does_not_block_callers(cold: Place, tmp_path: Path) -> None:
     cold.serve("server.CALLERS_MAX = 1")
     place = cold
     assert place.server is not None

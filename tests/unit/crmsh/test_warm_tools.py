@@ -1,5 +1,7 @@
-"""Each tool that a process of the node carries out, called twice with other input, variables, user and directory: it
-answers and writes what it does when it is started by itself."""
+"""Each real tool gives the same results in the tool server as in a standalone process.
+
+Each tool is called twice, with different input, environment, user and working directory.
+"""
 
 from __future__ import annotations
 
@@ -117,7 +119,7 @@ def carried_out(place: Path, program: list[str], call: Call, directory: Path) ->
 
 
 @pytest.mark.parametrize("name", WARM_TOOLS)
-def test_two_calls_answer_as_the_tool_alone(place: Path, tmp_path: Path, name: str) -> None:
+def test_consecutive_calls_match_standalone_runs(place: Path, tmp_path: Path, name: str) -> None:
     for number, call in enumerate(CALLS[name]):
         by_itself = [sys.executable, "-I", f"{place}/bin/pacekeeper", name]
         alone = carried_out(place, by_itself, call, tmp_path / f"alone-{number}")
@@ -128,7 +130,7 @@ def test_two_calls_answer_as_the_tool_alone(place: Path, tmp_path: Path, name: s
         assert (tmp_path / f"warm-{number}" / "by-itself").exists() == away, "it was carried out elsewhere"
 
 
-def test_a_tool_that_reads_its_input_gets_that_of_its_own_call(place: Path, tmp_path: Path) -> None:
+def test_each_call_reads_its_own_standard_input(place: Path, tmp_path: Path) -> None:
     for name in ("one", "two", "three"):
         call = Call(CREATE, PRIMITIVE.format(name))
         code, _, _, document = carried_out(place, [f"{place}/bin/cibadmin"], call, tmp_path / name)
@@ -136,7 +138,7 @@ def test_a_tool_that_reads_its_input_gets_that_of_its_own_call(place: Path, tmp_
         assert re.findall(r'<primitive id="(one|two|three)"', document) == [name]
 
 
-def test_within_one_process_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_calls_within_one_process_are_isolated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "cib.xml").write_text(TWO_NODES)
     monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
     for name in ("one", "two"):
@@ -146,7 +148,7 @@ def test_within_one_process_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can be another user")
-def test_another_user_runs_the_tool_himself(place: Path) -> None:
+def test_another_user_runs_the_tool_standalone(place: Path) -> None:
     with tempfile.TemporaryDirectory() as everybodys:
         shutil.copy(place / "launcher", f"{everybodys}/crm_node")
         Path(everybodys, "pacekeeper").write_text("#!/bin/sh\nid -u\n")

@@ -1,4 +1,4 @@
-"""Wizards: what each one makes is a good configuration, and what is given for them is checked."""
+"""Each wizard validates its parameters and generates a valid configuration."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def cib(tmp_path: Path) -> Path:
 
 @pytest.mark.parametrize("name", names())
 @pytest.mark.parametrize("everything", [False, True], ids=["what is required", "everything"])
-def test_what_a_wizard_makes_of_its_examples_passes_all_checks(name: str, everything: bool) -> None:
+def test_configuration_from_example_values_passes_all_checks(name: str, everything: bool) -> None:
     wizard = load(name)
     given = {
         slot.name: slot.parameter.example
@@ -67,7 +67,7 @@ def test_what_a_wizard_makes_of_its_examples_passes_all_checks(name: str, everyt
 
 
 @pytest.mark.parametrize("name", names())
-def test_every_parameter_tells_a_good_example_or_default(name: str) -> None:
+def test_every_parameter_has_a_valid_example_or_default(name: str) -> None:
     for slot in all_parameters(load(name)):
         parameter = slot.parameter
         assert parameter.kind in KINDS
@@ -105,12 +105,12 @@ def test_includes_are_one_level_deep(name: str) -> None:
         ("string", "any text", "two\nlines"),
     ],
 )
-def test_a_kind_takes_good_values_and_no_others(kind: str, good: str, bad: str) -> None:
+def test_parameter_type_accepts_only_valid_values(kind: str, good: str, bad: str) -> None:
     assert is_valid(kind, good)
     assert not is_valid(kind, bad)
 
 
-def test_a_value_stays_one_value_whatever_is_in_it() -> None:
+def test_special_characters_do_not_split_a_value() -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     device = 'UUID="a b" op monitor \\ {{ id }}'
     apply_wizard(copy, fill(load("filesystem"), {"id": "fs", "device": device, "directory": "/d", "fstype": "ext4"}))
@@ -123,7 +123,7 @@ def test_a_value_stays_one_value_whatever_is_in_it() -> None:
     }
 
 
-def test_the_web_service_is_what_the_example_says_in_haresources() -> None:
+def test_web_service_matches_the_haresources_example() -> None:
     nodes = "node1.example.com", "node2.example.com"
     text = (EXAMPLE / "haresources").read_bytes().replace(b"DEVICE", b"/dev/sdb1")
     lines = parse_haresources(text, EXAMPLE / "haresources", nodes).lines
@@ -153,9 +153,7 @@ def dialog(cib: Path, answers: list[str], *arguments: str, agree: bool = False) 
     return questions, cib.read_text()
 
 
-def test_at_the_prompt_a_wizard_asks_for_what_is_missing_until_it_is_good(
-    cib: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_wizard_prompts_until_missing_values_are_valid(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
     answers = ["vip", "address", "192.0.2.300", "192.0.2.30", "y"]
     questions, text = dialog(cib, answers, "virtual-ip")
     twice = ["Resource ID of the virtual IP, for example vip: "] * 2 + [
@@ -168,7 +166,7 @@ def test_at_the_prompt_a_wizard_asks_for_what_is_missing_until_it_is_good(
     assert 'value="192.0.2.30"' in text
 
 
-def test_at_the_prompt_nothing_is_configured_without_a_yes_unless_that_is_given_before(cib: Path) -> None:
+def test_interactive_wizard_requires_confirmation_unless_given_in_advance(cib: Path) -> None:
     arguments = "virtual-ip", "id=address", "ip=192.0.2.30"
     assert dialog(cib, ["n"], *arguments)[1] == TWO_NODES
     questions, text = dialog(cib, [], *arguments, agree=True)
@@ -182,7 +180,7 @@ def test_a_dry_run_changes_nothing(cib: Path) -> None:
     assert ran.cib == TWO_NODES
 
 
-def test_programs_get_a_value_on_each_line_and_errors_as_values_too(cib: Path) -> None:
+def test_json_output_has_one_value_per_line_including_errors(cib: Path) -> None:
     ran = run(cib, """script json '["list"]'""")
     assert [json.loads(line)["name"] for line in ran.out.splitlines()] == names()
     shown = json.loads(run(cib, """script json '["show", "apache"]'""").out)
@@ -211,12 +209,12 @@ def test_wizards_their_parameters_and_values_are_completed(cib: Path) -> None:
     assert candidates("script verify web-ha node=") == ["node=alpha", "node=beta"]
 
 
-def test_each_wizard_is_run_in_the_lab_as_its_page_has_it() -> None:
+def test_each_wizard_has_a_lab_test_that_follows_its_page() -> None:
     sources = "".join(file.read_text() for file in (Path(__file__).parents[2] / "lab").glob("test_*.py"))
     assert set(names()) - set(re.findall(r'\bfollow\(\s*site,\s*page\(\s*"([\w-]+)"', sources)) == set()
 
 
-def test_a_page_has_the_preparations_for_the_values_that_are_given(cib: Path) -> None:
+def test_preparation_steps_use_the_given_values(cib: Path) -> None:
     said = run(cib, "script show service unit=shop@main id=shop").out
     assert "\nsystemctl disable --now shop@main\n" in said
     assert said.endswith("Example: crm script run service id=shop unit=shop@main virtual-ip:ip=192.0.2.10\n")
@@ -243,7 +241,7 @@ def be_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[
 
 
 @pytest.mark.parametrize("system", ["fedora", "rhel", "sles"])
-def test_no_page_has_what_only_debian_has_on_another_distribution(system: str, be_of: Callable[[str], None]) -> None:
+def test_pages_for_other_distributions_have_no_debian_specifics(system: str, be_of: Callable[[str], None]) -> None:
     be_of(system)
     debians = r"apt-get|pg_conftool|/postgresql/\d|sites-available|kdump-tools|apache2\.conf|googleapi|fence-agents\s"
     for name in names():
@@ -280,7 +278,7 @@ def test_a_page_names_the_packages_and_units_of_this_distribution(
     assert set(lines) <= set(page_text(load(wizard), {}).splitlines())
 
 
-def test_a_value_stays_one_word_in_a_preparation() -> None:
+def test_values_are_quoted_in_preparation_commands() -> None:
     unit = "a b; echo 'c' $HOME"
     ((_, command),) = preparations(load("service"), {"unit": unit})
     printing = f'systemctl() {{ printf "%s\\n" "$@"; }}; {command}'
@@ -288,7 +286,7 @@ def test_a_value_stays_one_word_in_a_preparation() -> None:
     assert words == ["disable", "--now", unit]
 
 
-def test_nfs_clients_are_told_from_the_address_once_it_is_there(cib: Path) -> None:
+def test_nfs_clients_are_notified_from_the_virtual_ip_after_it_starts(cib: Path) -> None:
     run(cib, "script run nfsserver directory=/srv/nfs clientspec=* virtual-ip:ip=192.0.2.30")
     shown = run(cib, "configure show").out
     assert "group g-nfs nfs nfs-export nfs-vip nfs-notify" in shown
@@ -331,7 +329,7 @@ DEBIAN = {
     ],
     ids=["a cluster of Debian's", "by its data", "its disk is elsewhere", "built by hand", "another distribution"],
 )  # fmt: skip
-def test_what_the_database_needs_is_found_on_the_machine(
+def test_database_settings_are_detected_on_the_machine(
     files: dict[str, str], given: dict[str, str], found: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name, text in files.items():
@@ -341,7 +339,7 @@ def test_what_the_database_needs_is_found_on_the_machine(
     assert autodetect.with_detected_values("postgresql", given) == given | found
 
 
-def test_the_interface_of_a_clouds_address_is_that_of_the_default_route(tmp_path: Path, monkeypatch) -> None:
+def test_cloud_address_uses_the_default_route_interface(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(autodetect, "ROOT", tmp_path)
     assert autodetect.with_detected_values("aws-ip", {}) == {}
     (tmp_path / "proc/net").mkdir(parents=True)
@@ -356,7 +354,7 @@ def test_the_interface_of_a_clouds_address_is_that_of_the_default_route(tmp_path
 
 
 @pytest.mark.parametrize("name", ["aws-fencing", "gcp-fencing", "azure-fencing"])
-def test_a_clouds_device_has_a_delay_with_two_nodes_only_and_knows_no_other_nodes(name: str) -> None:
+def test_cloud_fence_device_has_a_delay_only_for_two_nodes_and_rejects_unknown_nodes(name: str) -> None:
     wizard = load(name)
     mapped = next(each.name for each in wizard.parameters if each.kind == "node_map")
     given = {each.name: each.example for each in wizard.parameters if each.required}
@@ -366,12 +364,12 @@ def test_a_clouds_device_has_a_delay_with_two_nodes_only_and_knows_no_other_node
         fill(wizard, given, ["n1", "n3"])
 
 
-def test_googles_instances_have_the_short_names_of_their_nodes_unless_others_are_given() -> None:
+def test_google_cloud_instances_default_to_short_node_names() -> None:
     lines = fill(load("gcp-fencing"), {"zones": "n1.example.com:b;n2:c", "instances": "n2:vm-2"}).lines()
     assert re.findall(r"plug=(\S+) zone=(\S+)", lines) == [("n1", "b"), ("vm-2", "c")]
 
 
-def test_an_address_of_a_cloud_follows_a_promoted_instance() -> None:
+def test_cloud_address_follows_a_promoted_instance() -> None:
     lines = fill(load("azure-ip"), {"ip": "192.0.2.1", "port": "62500", "service": "dbs:Promoted"}).lines()
     assert lines.endswith("\ncolocation vip-with-dbs inf: g-vip dbs:Promoted\n")
 
@@ -400,7 +398,7 @@ DEVICES = (
         ("attr:rack=4 c a,b", "kdump b a", "kdump c a,b"),
     ],
 )
-def test_kdump_comes_before_all_that_fenced_a_node_so_far(before: str, n1: str, n2: str) -> None:
+def test_kdump_precedes_all_existing_fencing_levels(before: str, n1: str, n2: str) -> None:
     copy = with_devices(*DEVICES, *([f"fencing_topology {before}"] if before else []))
     apply_wizard(copy, fill(load("kdump"), {}))
     levels = devices_of(copy.document, concurrent=True, watchdog_ms=0).levels
@@ -408,7 +406,7 @@ def test_kdump_comes_before_all_that_fenced_a_node_so_far(before: str, n1: str, 
     assert verify_cib(to_line(copy.cib).encode()) == []
 
 
-def test_kdump_is_refused_where_nothing_would_follow_it() -> None:
+def test_kdump_is_rejected_without_a_fallback_device() -> None:
     copy = with_devices(DEVICES[2])
     with pytest.raises(WizardError, match="no fence device can fence n1 if the first level fails"):
         apply_wizard(copy, fill(load("kdump"), {}))

@@ -1,11 +1,11 @@
-"""Long sentences on a terminal."""
+"""Tests for wrapping long text to the terminal width."""
 
 from __future__ import annotations
 
 from crmsh.invocation.line_wrapping import fitted, wrapped
 
 
-def test_lines_end_between_words_and_a_quoted_command_can_be_copied() -> None:
+def test_wrapping_keeps_words_and_quoted_commands_intact() -> None:
     text = "it can't be relied on: 'crm resource stop sbd-fencing' until it can"
     assert wrapped(text, 40) == "it can't be relied on:\n'crm resource stop sbd-fencing' until it\ncan"
     assert wrapped("a 'longer command than fits' b", 10) == "a\n'longer command than fits'\nb"
@@ -24,7 +24,7 @@ and goes on.
     a command with many words to copy"""
 
 
-def test_a_page_is_filled_anew_and_a_table_keeps_its_columns() -> None:
+def test_paragraphs_are_reflowed_and_tables_keep_their_columns() -> None:
     assert fitted(PAGE, 50) == PAGE
     assert (
         fitted(PAGE, 30)
