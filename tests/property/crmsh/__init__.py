@@ -1,1 +1,1 @@
-"""Properties of the shell."""
+"""Property-based tests of the crm shell."""

@@ -1,6 +1,6 @@
-"""Keeps what random commands do inside a directory: elsewhere nothing is written, no program and no connection starts.
+"""Confines random commands to a directory, and prevents them from starting programs or opening connections.
 
-An audit hook can't be taken away again, so that there is one for the whole process, which heeds a switch.
+An audit hook cannot be removed, so one hook serves the whole process and is enabled only inside `confined`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _STARTS = frozenset(
 
 
 class _Confinement:
-    """Where something may be written (empty: everything is allowed), and what else may be read (empty: all)."""
+    """The writable directory (empty: no confinement) and other readable directories (empty: reads are unrestricted)."""
 
     directory = ""
     readable: tuple[str, ...] = ()
@@ -41,7 +41,7 @@ def _hook(event: str, arguments: tuple[object, ...]) -> None:
     inside = _Confinement.directory
     if not inside:
         return
-    # Linux takes orders by netlink without a connection, and so does Corosync by its libraries.
+    # Netlink sockets and Corosync's libraries can change the system without an audited connect call.
     is_netlink = event == "socket.__new__" and arguments[1] in (socket.AF_NETLINK, socket.AF_PACKET)
     if event in _STARTS or is_netlink or (event == "ctypes.dlopen" and arguments[0] is not None):
         raise FileNotFoundError(2, "No such file or directory", str(arguments[0] if arguments else event)[:100])
@@ -67,7 +67,7 @@ def _real(directory: str) -> str:
 
 @contextmanager
 def confined(directory: str, readable: Sequence[str] = ()) -> Iterator[None]:
-    """Let what runs inside change nothing outside of a directory, nor read, if what is `readable` is named."""
+    """Block writes outside `directory`. If `readable` is given, also limit reads to these directories."""
     if not _Confinement.installed:
         sys.addaudithook(_hook)
         _Confinement.installed = True

@@ -1,1 +1,1 @@
-"""Sessions of the shell, as data."""
+"""Transcript tests of the crm shell."""

@@ -1,1 +1,1 @@
-"""Tests of the people's side."""
+"""Unit tests of the crm shell and the command-line tools."""

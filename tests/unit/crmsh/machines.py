@@ -1,4 +1,4 @@
-"""Other machines for the shell: an ssh in the path that runs commands here, on files below a directory of their own."""
+"""Simulates other nodes with a fake ssh that runs commands locally, in a separate directory for each node."""
 
 from __future__ import annotations
 
@@ -10,8 +10,11 @@ import pytest
 def other_machines(
     root: Path, files: Path, monkeypatch: pytest.MonkeyPatch, refusing: str = "", programs: dict[str, str] | None = None
 ) -> None:
-    """Let `ssh NODE` work: what lies in `files` here is in `root/NODE` there. `programs`: scripts that nodes have;
-    what is not ours to call on this machine does nothing."""
+    """Put a fake `ssh NODE` on PATH that maps the directory `files` to a directory under `root/NODE`.
+
+    `programs` maps command names to scripts that are available on the nodes. By default, `pacekeeper` does nothing, so
+    that it cannot change the test machine.
+    """
     directory = root / "bin"
     directory.mkdir()
     ssh = (

@@ -1,4 +1,4 @@
-"""The past of a cluster: logs and kept inputs as nodes leave them behind."""
+"""Builds node logs and saved scheduler inputs for the history and report tests."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from ipc.log.record import Note, render
 from tests.unit.crmsh.samples import TWO_NODES
 
 BEGAN = datetime(2026, 3, 1, 10, 0, tzinfo=UTC).timestamp()
-"""Everything in here happens within the hour after this."""
+"""The start of the sample history. All events occur within the following hour."""
 
 
 class PastNode:
-    """One node's log, as `heartbeat` and `crmd` write it, and its kept inputs."""
+    """One node's log, in the format of `heartbeat` and `crmd`, and its saved scheduler inputs."""
 
     def __init__(self, log: Path, inputs: Path, name: str) -> None:
         self.log, self.inputs, self.name = log, inputs, name
@@ -26,17 +26,17 @@ class PastNode:
         self._lines: list[tuple[float, str]] = []
 
     def wrote(self, second: float, note: Note, process: str = "crmd") -> None:
-        """Log a note so many seconds after the beginning."""
+        """Log a record `second` seconds after `BEGAN`."""
         time = datetime.fromtimestamp(BEGAN + second, UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
         self.add(second, f"{time} {self.name} {process}[77] {render(note)}")
 
     def add(self, second: float, line: str) -> None:
-        """Put a line in its place in the log."""
+        """Insert a line into the log in time order."""
         self._lines.append((second, line))
         self.log.write_text("".join(f"{line}\n" for _, line in sorted(self._lines)))
 
     def decided(self, second: float, document: str, *, took: float = 2, number: int = 0, undone: int = 0) -> None:
-        """Keep the input of a transition, and log its beginning and its end."""
+        """Save the scheduler input of a transition, and log the transition's start and end."""
         path = self.inputs / f"pe-input-{self._kept}.bz2"
         at = BEGAN + second
         path.write_bytes(bz2.compress(as_input(document.encode(), int(at))))

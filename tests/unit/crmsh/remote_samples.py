@@ -1,4 +1,4 @@
-"""A node of each kind: the members n1 and n2, the remote node db7, the guest g, and box-0 of a bundle."""
+"""A sample CIB with each node type: members n1 and n2, remote node db7, guest node g and bundle node box-0."""
 
 from lxml import etree
 
@@ -39,7 +39,7 @@ _IMPLICIT = {
 
 
 def cluster(lines: str = CONNECTED) -> str:
-    """The document, with these lines about db7."""
+    """Return the CIB as XML. `lines` describes the state of db7."""
     root = read(CONFIGURED + lines).root
     for history in root.iter("lrm_resource"):
         if agent := _IMPLICIT.get(history.get("id")):

@@ -1,4 +1,4 @@
-"""Runs the shell on a file, as `crm` does, without a process of its own."""
+"""Runs the crm shell on a CIB file inside the test process."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from manage.backend import FileBackend
 
 @dataclass(frozen=True, slots=True)
 class Ran:
-    """What came of it."""
+    """The output, failure flag and resulting CIB of a shell session."""
 
     out: str
     err: str
@@ -23,7 +23,7 @@ class Ran:
 
 
 def run(path: Path, *lines: str, force: bool = False, backend: FileBackend | None = None) -> Ran:
-    """Enter lines at the top of the shell; changes that are pending at the end are written."""
+    """Run lines at the shell's top level, then commit any pending changes."""
     out, err = io.StringIO(), io.StringIO()
     session = ShellSession(
         backend or FileBackend(str(path)), force=force, display="plain", out_stream=out, err_stream=err

@@ -1,4 +1,4 @@
-"""A small cluster in a file, and crm_simulate at work on it."""
+"""Helpers that run `crm_simulate` on a small sample CIB."""
 
 from __future__ import annotations
 
@@ -61,13 +61,13 @@ CLUSTER = """\
 
 
 class Simulated:
-    """What a run of crm_simulate answered."""
+    """The exit code and output of one `crm_simulate` run."""
 
     def __init__(self, code: int, out: str, err: str) -> None:
         self.code, self.out, self.err = code, out, err
 
     def part(self, title: str) -> list[str]:
-        """The lines of the part with this title, without blanks around them."""
+        """Return the stripped lines of the output section with this title."""
         lines = self.out.splitlines()
         begin = lines.index(title) + 1
         end = next((place for place in range(begin, len(lines)) if not lines[place]), len(lines))
@@ -75,7 +75,7 @@ class Simulated:
 
 
 class Lab:
-    """A document in a file, and the tool that works on it."""
+    """Runs `crm_simulate` on a temporary CIB file."""
 
     def __init__(self, path: Path, capsys: Captured) -> None:
         self.path, self._capsys = path, capsys
@@ -87,7 +87,7 @@ class Lab:
         return Simulated(code, *self._capsys.readouterr())
 
     def saved(self, *options: str) -> Document:
-        """The document that a run leaves behind."""
+        """Run the tool and return the CIB that it saves with `-O`."""
         target = self.path.parent / "out.xml"
         done = self.run(*options, "-O", str(target))
         assert done.code == 0, done.err
@@ -95,7 +95,7 @@ class Lab:
 
 
 def new_lab(path: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """A lab that nothing of the machine's own settings reaches."""
+    """Return a `Lab` that is independent of the machine's time zone and CIB environment variables."""
     monkeypatch.setenv("TZ", "UTC")
     for name in ("CIB_file", "CIB_shadow"):
         monkeypatch.delenv(name, raising=False)

@@ -1,4 +1,4 @@
-"""Tools for the tests of `crmsh.warm`."""
+"""Minimal tools for testing the tool server in `crmsh.warm`."""
 
 import os
 import resource
@@ -12,7 +12,7 @@ _calls = 0
 
 
 def show() -> int:
-    """Tell what a process gets from its caller."""
+    """Print the arguments, environment and input inherited from the caller."""
     mask = os.umask(0)
     os.umask(mask)
     sys.stdout.write(
@@ -27,17 +27,17 @@ def show() -> int:
 
 
 def end() -> int:
-    """End as `sys.exit` does."""
+    """Exit through `sys.exit` with the given status."""
     sys.exit(int(sys.argv[1]) if sys.argv[1] else None)
 
 
 def fail() -> int:
-    """A defect."""
+    """Raise an unhandled exception."""
     raise LookupError("a defect")
 
 
 def sleep() -> int:
-    """Take a time in seconds; tell the process in a file."""
+    """Sleep for the given number of seconds, after writing the process ID to an optional file."""
     if len(sys.argv) > 2:
         Path(sys.argv[2]).write_text(str(os.getpid()))
     time.sleep(float(sys.argv[1]))
@@ -45,7 +45,7 @@ def sleep() -> int:
 
 
 def meet() -> int:
-    """End when so many processes have come to a directory."""
+    """Wait until the given number of processes have registered in a directory."""
     place = Path(sys.argv[1])
     (place / f"met-{os.getpid()}").touch()
     while len(list(place.glob("met-*"))) < int(sys.argv[2]):
@@ -54,13 +54,13 @@ def meet() -> int:
 
 
 def screen() -> int:
-    """What only a terminal's own process can do."""
+    """Request a standalone process, as a tool that controls the terminal does."""
     need_own_process()
     return 9
 
 
 def count() -> int:
-    """Tell how many calls this process has carried out."""
+    """Print the number of calls that this process has handled."""
     global _calls
     _calls += 1
     sys.stdout.write(f"{_calls}\n")
@@ -68,7 +68,7 @@ def count() -> int:
 
 
 def limits() -> int:
-    """Tell what a process inherits besides what `show` tells."""
+    """Print the inherited resource limits, scheduling settings and groups."""
     names = [name for name in dir(resource) if name.startswith("RLIMIT_")]
     soft = {name: resource.getrlimit(getattr(resource, name))[0] for name in names}
     groups = os.getgid(), sorted(os.getgroups())
