@@ -114,7 +114,7 @@ def test_lost_host_is_the_only_cause(name, tmp_path):
     assert service(stage).awaited == (() if name in REPLICATED else (lost,))
     assert f"node {lost} is lost" in run(cib, "cluster health").out
     explanation = run(cib, "explain svc").out.splitlines()[0]
-    assert f"{lost} may still run" in explanation or f"fencing of {lost}" in explanation
+    assert f"{lost} may still be running" in explanation or f"fencing of {lost}" in explanation
 
 
 def test_group_that_waits_for_fencing_blames_no_member(tmp_path):
@@ -149,7 +149,7 @@ def test_invalid_parameter_names_the_node_and_the_reason(tmp_path):
     stage.results = {("b", "svc", "start"): (6, 50)}
     crash(stage, KINDS["primitive"])
 
-    assert f"agent on b: {REASON}" in run(saved(stage, tmp_path), "cluster health").out
+    assert f"configuration error on b: {REASON}" in run(saved(stage, tmp_path), "cluster health").out
 
 
 def test_earlier_failure_is_not_the_cause_of_an_outage():

@@ -49,7 +49,7 @@ def test_writes_are_checked_against_the_final_list(writes, end, words):
         ([read(4, "0ab"), read(5, "0a", kept_aside=1)], ""),
         ([read(4, "0a"), read(5, "0", joined=False, kept_aside=1)], "that it had read before"),
         ([read(4, "0a"), read(5, "0", controller=2, joined=False)], ""),
-        ([read(4, "0a"), read(5, "0", controller=2)], "without a"),
+        ([read(4, "0a"), read(5, "0", controller=2)], "without its own acknowledged write a"),
     ],
 )
 def test_reads_are_checked_against_earlier_reads_and_own_writes(reads, words):

@@ -185,7 +185,9 @@ def test_a_failed_stop_and_its_fencing_are_one_incident(report_ms):
     assert site.recorded.incidents()[0].steps[-1].event.code == "fenced"
 
 
-@pytest.mark.parametrize(("report_ms", "cause"), [(0, "c fenced for alice"), (3000, "fencing of c requested by alice")])
+@pytest.mark.parametrize(
+    ("report_ms", "cause"), [(0, "c fenced at the request of alice"), (3000, "fencing of c requested by alice")]
+)
 def test_a_manual_fencing_is_one_incident(report_ms, cause):
     site = Site(ORDER)
     site.fence_report_ms = report_ms

@@ -25,7 +25,7 @@ def test_a_start_after_the_other_node_lost_its_power_is_fine(tmp_path: Path) -> 
 
 def test_a_start_while_another_node_has_the_resource_is_found(tmp_path: Path) -> None:
     entries = read(journal(tmp_path, "1.00 n1 web start-begin\n1.05 n2 web start-begin\n"))
-    assert double_starts(entries) == ["1.05: web starts on n2 while n1 has it"]
+    assert double_starts(entries) == ["1.05: web starts on n2 while it is active on n1"]
 
 
 def test_a_failed_stop_leaves_the_resource_active(tmp_path: Path) -> None:
@@ -35,4 +35,4 @@ def test_a_failed_stop_leaves_the_resource_active(tmp_path: Path) -> None:
             "1.00 n1 web start-begin\n2.00 n1 web stop-begin\n2.10 n1 web stop-fault\n3.00 n2 web start-begin\n",
         )
     )
-    assert double_starts(entries) == ["3.00: web starts on n2 while n1 has it"]
+    assert double_starts(entries) == ["3.00: web starts on n2 while it is active on n1"]
