@@ -25,7 +25,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.ours import Ours
 from bench.peer import Peer, versions
 from bench.peer_remoted import peer_remoted
@@ -35,7 +35,7 @@ from lab.namespaces.node import LabError
 
 NODE = "node1"
 FIRST_INTERVAL_S = 600
-LOOK_S = 0.5
+POLL_S = 0.5
 """The polling interval. It lets a monitor finish before a query competes for the CPU."""
 LIMIT_S = 40
 ROUNDS = 500
@@ -67,14 +67,14 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or containers.missing():
-        say(f"skipped: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(f"{machine()}\n{options.monitors} monitors")
+    print_line(f"{machine()}\n{options.monitors} monitors")
     with peer_remoted(options.peer_remoted) as daemon:
         reason = daemon if isinstance(daemon, str) else ""
         image = _image(None if reason else Path(daemon))
     if options.only != "ours":
-        say(f"skipped: Pacemaker and Corosync: {reason}" if reason else versions())
+        print_line(f"skipped: Pacemaker and Corosync: {reason}" if reason else versions())
     ours = peer = Figures([], [])
     try:
         if options.only != "peer":
@@ -92,7 +92,7 @@ def main() -> int:
         return 1
     names = ("exec-time of a monitor, ms", "monitor period, ms")
     rows = [(name, cell(we), cell(they), ratio(we, they)) for name, we, they in zip(names, ours, peer, strict=True)]
-    say("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker / Pacekeeper"), *rows]))
+    print_line("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker / Pacekeeper"), *rows]))
     return 0
 
 
@@ -135,7 +135,7 @@ def _exec_time(cluster: Ours | Peer, interval_s: int) -> int:
     path = f".//lrm_resource[@id='small']/lrm_rsc_op[@interval='{interval_s * 1000}'][@rc-code='0'][@op-status='0']"
     deadline = time.monotonic() + LIMIT_S
     while time.monotonic() < deadline:
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
         entry = etree.fromstring(_cibadmin(cluster, "--query").encode()).find(path)
         if entry is not None:
             return int(entry.attrib["exec-time"])

@@ -24,7 +24,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.figures import clean_up_on_sigterm, machine, say, table
+from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.generated import probed, quiet
 from cib.document import Document
 from cib.requests import Request
@@ -64,7 +64,7 @@ HEADING = (
 # and disks are still shared. This needs root.
 
 
-def _put_ahead(root: int) -> None:
+def _set_realtime_priority(root: int) -> None:
     """Give a process, its descendants and all their threads real-time priority. Raises PermissionError."""
     parents = {}
     for entry in Path("/proc").iterdir():
@@ -103,25 +103,25 @@ def main() -> int:
     parser.add_argument("--ahead", action="store_true", help="use real-time priority (requires root)")
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(f"{machine()}\nstatus/s: one client with {IN_FLIGHT} in flight; config/s: {WRITERS} clients")
+    print_line(f"{machine()}\nstatus/s: one client with {IN_FLIGHT} in flight; config/s: {WRITERS} clients")
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for size in (int(text) for text in options.primitives.split(",")):
             with tempfile.TemporaryDirectory(prefix="pacekeeper-writes-") as directory:
                 rows.append((str(size), *_measure(size, Path(directory), options.seconds, ahead=options.ahead)))
-            say(table([HEADING, rows[-1]]))
+            print_line(table([HEADING, rows[-1]]))
     except (TimeoutError, ClientError, LabError) as error:
         sys.stderr.write(f"cib_writes: {error}\n")
         return 1
     except KeyboardInterrupt:
         return 130
-    say(f"\n{table(rows)}{RECORDED}")
+    print_line(f"\n{table(rows)}{RECORDED}")
     return 0
 
 
 def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = False) -> list[str]:
     cluster = LoopbackCluster(directory, ADDRESSES)
-    cluster.lay(SETTINGS, "auth 1\n1 sha256 for-a-measurement\n", free_port(tuple(ADDRESSES.values())))
+    cluster.write_files(SETTINGS, "auth 1\n1 sha256 for-a-measurement\n", free_port(tuple(ADDRESSES.values())))
     nodes = [Node(name, cluster.directories(name)) for name in ADDRESSES]
     nodes[0].directories.cib.mkdir()
     (nodes[0].directories.cib / "cib.xml").write_text(quiet(primitives, len(nodes)))
@@ -139,7 +139,7 @@ def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = 
         at = next(node for node in nodes if node.name == dc)
         if ahead:
             for process in (os.getpid(), *(pid for name in ADDRESSES for pid in cluster.processes(name))):
-                _put_ahead(process)
+                _set_realtime_priority(process)
         with Client.connect(at.directories) as client:
             size = len(client.query())
             first = client.query("//nvpair[@id='r0-fake']")
@@ -147,14 +147,14 @@ def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = 
             return [
                 f"{size / 1024:.0f}",
                 f"{_status_in_flight(at, seconds):.0f}",
-                _middle(seconds, lambda number: client.apply([_status(at, number)])),
-                _middle(seconds, lambda number: client.apply([_parameter(0, number)])),
+                _median_latency(seconds, lambda number: client.apply([_status(at, number)])),
+                _median_latency(seconds, lambda number: client.apply([_parameter(0, number)])),
                 f"{_configuration_by_many(at, seconds):.0f}",
                 _by_tools(at, _status(at, "$count")),
                 _by_tools(at, _parameter(0, "$count")),
                 _ms(_visible(at, nodes)),
-                _middle(seconds / 2, lambda _: client.query()),
-                _middle(seconds / 2, lambda _: client.query("//nvpair[@id='r0-fake']")),
+                _median_latency(seconds / 2, lambda _: client.query()),
+                _median_latency(seconds / 2, lambda _: client.query("//nvpair[@id='r0-fake']")),
             ]
     finally:
         cluster.close()
@@ -186,7 +186,7 @@ def _parameter(resource: int, number: int | str) -> Request:
     return Request("modify", section="resources", xml=xml.encode())
 
 
-def _middle(seconds: float, call: Callable[[int], object]) -> str:
+def _median_latency(seconds: float, call: Callable[[int], object]) -> str:
     """Call a function repeatedly for the given time, and return its median latency in milliseconds."""
     took: list[float] = []
     end = time.monotonic() + seconds

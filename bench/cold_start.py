@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.ours import Ours
 from bench.peer import Peer, missing, versions
 from crmd.client import Client, ClientError
@@ -34,13 +34,13 @@ def main() -> int:
     parser.add_argument("--runs", type=int, default=5)
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(f"{machine()}\n{options.runs} cold starts of {len(NODES)} nodes, times in ms from the daemons' start")
+    print_line(f"{machine()}\n{options.runs} cold starts of {len(NODES)} nodes, times in ms from the daemons' start")
     found: dict[str, list[int]] = {}
     reason = missing()
     try:
         found["Pacekeeper"] = _repeat(_ours, options.runs)
         if reason:
-            say(f"skipped: Pacemaker and Corosync: {reason}")
+            print_line(f"skipped: Pacemaker and Corosync: {reason}")
         else:
             found["Pacemaker, dc-deadtime 1s"] = _repeat(_peer_with_short_wait, options.runs)
             found["Pacemaker, default settings"] = _repeat(_peer, min(options.runs, 3))
@@ -52,7 +52,7 @@ def main() -> int:
     ours = found["Pacekeeper"]
     rows = [("ms to idle with a DC", "median (min … max)", "peer / Pacekeeper")]
     rows += [(title, cell(values), "" if values is ours else ratio(ours, values)) for title, values in found.items()]
-    say("\n" + table(rows) + ("" if reason else f"Pacemaker: {versions()}\n"))
+    print_line("\n" + table(rows) + ("" if reason else f"Pacemaker: {versions()}\n"))
     return 0
 
 
@@ -61,7 +61,7 @@ def _repeat(once: Callable[[Lab], int], runs: int) -> list[int]:
     for _ in range(runs):
         with Lab.create(NODES) as lab:
             found.append(once(lab))
-        say(f"  {once.__name__.strip('_')}: {found[-1]}")
+        print_line(f"  {once.__name__.strip('_')}: {found[-1]}")
     return found
 
 

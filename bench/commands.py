@@ -18,7 +18,7 @@ from pathlib import Path
 
 import msgspec
 
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.generated import cluster
 from bench.ours import Ours
 from bench.pair import NODES, resting
@@ -28,7 +28,7 @@ from lab.namespaces.node import COMMANDS, LabError, Node
 
 CALLS = 5
 """The number of calls in one batch."""
-CARRIER_S = 60.0
+TOOL_SERVER_START_S = 60.0
 """How long to wait for the tool server to start."""
 
 QUERY = ("crm_attribute", "--type", "crm_config", "--name", "stonith-enabled", "--query")
@@ -56,10 +56,10 @@ def main() -> int:
     parser.add_argument("--batches", type=int, default=10)
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(machine())
+    print_line(machine())
     absent = missing()
     if absent:
-        say(f"skipped: Debian's tools: {absent}")
+        print_line(f"skipped: Debian's tools: {absent}")
     rows: list[tuple[str, ...]] = [
         ("ms for one call", "CPU: ours", "Debian's", "ours / Debian's", "elapsed: ours", "Debian's")
     ]
@@ -67,7 +67,7 @@ def main() -> int:
         _on_a_file(options.batches, not absent, rows)
         reason = available()
         if reason:
-            say(f"skipped: tools on a running node: {reason}")
+            print_line(f"skipped: tools on a running node: {reason}")
         else:
             _on_a_node(options.batches, not absent, rows)
     except KeyboardInterrupt:
@@ -75,7 +75,7 @@ def main() -> int:
     except LabError as error:
         sys.stderr.write(f"commands: {error}\n")
         return 1
-    say("\n" + table(rows) + ("" if absent else versions() + "\n"))
+    print_line("\n" + table(rows) + ("" if absent else versions() + "\n"))
     return 0
 
 
@@ -102,7 +102,7 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
     for key, make, directory in contestants:
         with resting(make) as lab:
             environment = lab[NODES[0]].environment()
-            carriers = _carriers(lab[NODES[0]]) if make is Ours else []
+            carriers = _tool_servers(lab[NODES[0]]) if make is Ours else []
             for command in ON_A_NODE:
                 whole = [f"{directory}/{command[0]}", *command[1:]]
                 before = sum(map(_processor_s, carriers))
@@ -114,9 +114,9 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
         rows.append(row(f"{_label(command[0], command[1:])}, on a node", ours, theirs))
 
 
-def _carriers(node: Node) -> list[int]:
+def _tool_servers(node: Node) -> list[int]:
     """Wait for the node's tool server and return its pid in a list. Raises LabError."""
-    end = time.monotonic() + CARRIER_S
+    end = time.monotonic() + TOOL_SERVER_START_S
     while time.monotonic() < end:
         found = [pid for pid, command in node.processes() if "crmsh.warm" in command]
         if found and Path(f"/proc/{found[0]}/root/run/pacekeeper/tools.socket").exists():

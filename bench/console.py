@@ -28,7 +28,7 @@ from xml.sax.saxutils import quoteattr
 import msgspec
 from starlette.testclient import TestClient
 
-from bench.figures import clean_up_on_sigterm, machine, say, table
+from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.generated import mixed
 from cib.document import Document
 from cib.patches.patch import Create, Patch
@@ -69,11 +69,11 @@ def main() -> int:
     parser.add_argument("--outline", action="store_true")
     arguments = parser.parse_args()
     clean_up_on_sigterm()
-    say(machine())
+    print_line(machine())
     sizes = SIZES if arguments.nodes is None else ((arguments.nodes, arguments.primitives),)
     if arguments.outline:
         head = ["nodes, primitives", "state", "controller", "first page", "memory, MB", "first page, KB"]
-        say(table([head, *(_outlined(*size, situation) for size in sizes for situation in ("idle", "lost"))]))
+        print_line(table([head, *(_outlined(*size, situation) for size in sizes for situation in ("idle", "lost"))]))
         return 0
     rows = [["nodes, primitives", "state", *_COLUMNS, "overview, KB", "list, KB"]]
     for nodes, primitives in sizes:
@@ -82,7 +82,7 @@ def main() -> int:
             found = [_measure(document) for _ in range(arguments.repeat)]
             figures = [statistics.median(column) for column in zip(*found, strict=True)]
             rows.append([f"{nodes}, {primitives}", situation, *(f"{figure:.0f}" for figure in figures)])
-    say(table(rows))
+    print_line(table(rows))
     return 0
 
 

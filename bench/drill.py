@@ -16,8 +16,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from bench.figures import machine, say
-from bench.generated import mixed, with_room
+from bench.figures import machine, print_line
+from bench.generated import mixed, with_utilization
 
 
 def main() -> int:
@@ -27,11 +27,11 @@ def main() -> int:
     parser.add_argument("--primitives", type=int, default=2000)
     parser.add_argument("--strategy", default="default", choices=("default", "utilization", "balanced", "minimal"))
     options = parser.parse_args()
-    say(machine())
+    print_line(machine())
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory, "cib.xml")
         document = mixed(options.nodes, options.primitives, fencing=True)
-        file.write_text(document if options.strategy == "default" else with_room(document, options.strategy))
+        file.write_text(document if options.strategy == "default" else with_utilization(document, options.strategy))
         command = [str(Path(sys.executable).with_name("crm")), "cluster", "drill", "--json"]
         begun = time.monotonic()
         done = subprocess.run(command, env=os.environ | {"CIB_file": str(file)}, stdout=subprocess.PIPE, check=False)
@@ -39,7 +39,7 @@ def main() -> int:
     if not done.stdout:
         return done.returncode
     losses, used = json.loads(done.stdout)["losses"], resource.getrusage(resource.RUSAGE_CHILDREN)
-    say(
+    print_line(
         f"{options.nodes} nodes, {options.primitives} primitives: {len(losses)} losses that interrupt "
         f"{sum(len(each['fates']) for each in losses)} services, in {took:.1f} s "
         f"({used.ru_utime + used.ru_stime:.1f} s of CPU, {used.ru_maxrss >> 10} MiB)"

@@ -16,7 +16,7 @@ import msgspec
 
 from bench import failover, memory
 from bench.failover import NODES, Contestant, Move
-from bench.figures import cell, clean_up_on_sigterm, machine, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, table
 from bench.ours import Ours, OursOnCorosync
 from bench.peer import TOOLS, Peer, missing, versions
 from lab.namespaces.lab import Lab, available
@@ -66,9 +66,9 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or missing():
-        say(f"skipped: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(f"{machine()}; {versions()}")
+    print_line(f"{machine()}; {versions()}")
     found: dict[str, Measured] = {}
     try:
         for key in options.only or CONTESTANTS:
@@ -79,14 +79,14 @@ def main() -> int:
     except (LabError, TimeoutError) as error:
         sys.stderr.write(f"engines: {error}\n")
         return 1
-    say(report(found))
+    print_line(report(found))
     return 0
 
 
 def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
     """Run all measurements for one product in a new lab."""
     title, make = CONTESTANTS[key]
-    say(title)
+    print_line(title)
     with Lab.create(NODES) as lab:
         cluster = make(lab)
         _wait_for_all(lab)
@@ -95,11 +95,11 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
         cluster.start(list(NODES))
         cluster.settle(NODES[0], online=len(NODES))
         start_ms = boottime_ms() - begun
-        say(f"  started in {start_ms} ms")
+        print_line(f"  started in {start_ms} ms")
         node = lab[failover.active_node(lab)]
-        held, percent = memory.look(node, "idle", seconds)
+        held, percent = memory.measure_node(node, "idle", seconds)
         write_ms = _write_ms(node, TOOLS if key == "peer" else str(COMMANDS))
-        say(f"  a write: {write_ms:.1f} ms")
+        print_line(f"  a write: {write_ms:.1f} ms")
         return Measured(start_ms, held.pss_kib / 1024, percent, write_ms, failover.cut_in_turn(lab, cluster, runs))
 
 

@@ -17,7 +17,7 @@ from typing import Protocol
 import msgspec
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.ours import EXAMPLE, Ours
 from bench.peer import Peer, missing, versions
 from lab.namespaces.lab import Lab
@@ -57,7 +57,7 @@ def main() -> int:
     parser.add_argument("--only", choices=("ours", "ours-debian-agents", "peer"))
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(f"{machine()}\n{options.runs} power cuts of the active node, 2 nodes, times in ms from the cut")
+    print_line(f"{machine()}\n{options.runs} power cuts of the active node, 2 nodes, times in ms from the cut")
     moves: dict[str, list[Move]] = {}
     try:
         for title, key, make, provider in (
@@ -69,7 +69,7 @@ def main() -> int:
                 continue
             reason = _missing(key, provider)
             if reason:
-                say(f"skipped: {title}: {reason}")
+                print_line(f"skipped: {title}: {reason}")
                 continue
             moves[title] = measure(make, provider, options.runs)
     except KeyboardInterrupt:
@@ -77,7 +77,7 @@ def main() -> int:
     except (LabError, TimeoutError) as error:
         sys.stderr.write(f"failover: {error}\n")
         return 1
-    say(report(moves))
+    print_line(report(moves))
     return 0
 
 
@@ -120,7 +120,7 @@ def cut_in_turn(lab: Lab, cluster: Contestant, runs: int) -> list[Move]:
             cluster.settle(survivor, online=2, active=dict.fromkeys(service.RESOURCES, active))
             _answering(probe)
             moves.append(_cut(lab, cluster, probe, active, survivor))
-            say(f"  {number + 1}: {moves[-1]}")
+            print_line(f"  {number + 1}: {moves[-1]}")
             active = survivor
             if lab.double_mounts:
                 raise LabError(f"the disk was mounted twice: {lab.double_mounts[0]}")

@@ -16,7 +16,7 @@ import msgspec
 
 from bench import service
 from bench.failover import NODES, Contestant
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.ours import Ours
 from bench.peer import Peer, missing, versions
 from lab.namespaces.lab import Lab
@@ -44,14 +44,14 @@ def main() -> int:
     parser.add_argument("--only", choices=("ours", "peer"))
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(f"{machine()}\n{options.runs} power cuts of the active node, 2 nodes")
+    print_line(f"{machine()}\n{options.runs} power cuts of the active node, 2 nodes")
     fencings: dict[str, list[Fencing]] = {}
     try:
         for title, key, make in (("Pacekeeper", "ours", Ours), ("Pacemaker and Corosync", "peer", Peer)):
             if options.only not in (None, key):
                 continue
             if key == "peer" and (reason := missing()):
-                say(f"skipped: {title}: {reason}")
+                print_line(f"skipped: {title}: {reason}")
                 continue
             fencings[title] = measure(make, options.runs)
     except KeyboardInterrupt:
@@ -59,7 +59,7 @@ def main() -> int:
     except (LabError, TimeoutError) as error:
         sys.stderr.write(f"fencing: {error}\n")
         return 1
-    say(report(fencings))
+    print_line(report(fencings))
     return 0
 
 
@@ -92,7 +92,7 @@ def measure(make: Callable[[Lab], Contestant], runs: int) -> list[Fencing]:
             survivor = NODES[1 - NODES.index(active)]
             cluster.settle(survivor, online=2)
             found.append(_cut(lab, cluster, file, active, survivor))
-            say(f"  {number + 1}: {found[-1]}")
+            print_line(f"  {number + 1}: {found[-1]}")
             cluster.boot(active)
             cluster.start([active])
         return found

@@ -59,7 +59,7 @@ def machine() -> str:
     )
 
 
-def say(text: str) -> None:
+def print_line(text: str) -> None:
     """Print a line and flush it."""
     sys.stdout.write(text + "\n")
     sys.stdout.flush()

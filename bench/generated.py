@@ -72,7 +72,7 @@ def mixed(nodes: int, primitives: int, situation: Situation = "idle", *, fencing
     return made.document(states, defaults=_STICKY)
 
 
-def with_room(document: str, strategy: str) -> str:
+def with_utilization(document: str, strategy: str) -> str:
     """Add a placement strategy and memory utilization to a generated CIB. Every node has enough capacity."""
 
     def memory(owner: str, amount: int) -> str:

@@ -17,7 +17,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from bench import service
-from bench.figures import clean_up_on_sigterm, machine, say, table
+from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.ours import Ours
 from bench.peer import Peer, missing, versions
 from cib.requests import Request
@@ -29,7 +29,7 @@ from lab.probe import boottime_ms
 LIMIT_MS = 600_000
 QUIET_S = 3.0
 """The delay before resources are added, which lets the daemons finish their startup work."""
-LOOK_S = 0.25
+POLL_S = 0.25
 PROVIDERS = {"ours": "pacekeeper", "debian": "pacemaker"}
 MONITORED = "//lrm_rsc_op[@operation='monitor'][@interval='10000'][@rc-code='0']"
 HEADING = ("", "s", "CPU s", "ms per operation", "CPU ms per operation", "idle CPU %")
@@ -50,15 +50,15 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"skipped: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(machine())
+    print_line(machine())
     contestants: list[type[Ours] | type[Peer]] = [Ours]
     if reason := "--alone was given" if options.alone else missing():
-        say(f"skipped: Pacemaker and Corosync: {reason}")
+        print_line(f"skipped: Pacemaker and Corosync: {reason}")
     else:
         contestants.append(Peer)
-        say(versions())
+        print_line(versions())
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for count in (int(text) for text in options.resources.split(",")):
@@ -70,7 +70,7 @@ def main() -> int:
     except LabError as error:
         sys.stderr.write(f"many: {error}\n")
         return 1
-    say("\n" + table(rows))
+    print_line("\n" + table(rows))
     return 0
 
 
@@ -91,13 +91,13 @@ def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: st
         ended = _ours_started(cluster, xml) if isinstance(cluster, Ours) else _peer_started(cluster, xml, begun)
         used, took_ms = used_ms(lab.nodes.values()) - before, ended - begun
         _check(cluster, count)
-        _say_shares(f"{title}, starting, CPU ms per operation", used, operations)
+        _print_shares(f"{title}, starting, CPU ms per operation", used, operations)
         rest = ""
         if seconds:
             before = used_ms(lab.nodes.values())
             time.sleep(seconds)
             resting = used_ms(lab.nodes.values()) - before
-            _say_shares(f"{title}, idle, % of a core", resting, 10 * seconds)
+            _print_shares(f"{title}, idle, % of a core", resting, 10 * seconds)
             rest = f"{resting.total() / 10 / seconds:.1f}"
     seconds_and_shares = [f"{spent / 1000:.1f}" for spent in (took_ms, used.total())]
     seconds_and_shares += [f"{spent / operations:.1f}" for spent in (took_ms, used.total())]
@@ -129,7 +129,7 @@ def _peer_started(cluster: Peer, xml: str, begun: int) -> int:
     while (idle := cluster.idle_at(begun)) is None:
         if boottime_ms() > begun + LIMIT_MS:
             raise LabError("timed out waiting for Pacemaker to start the resources")
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
     return idle
 
 
@@ -144,9 +144,9 @@ def _check(cluster: Ours | Peer, count: int) -> None:
         raise LabError(f"only {running} of {count} resources are running")
 
 
-def _say_shares(title: str, used: Counter[str], by: float) -> None:
+def _print_shares(title: str, used: Counter[str], by: float) -> None:
     shares = [f"{name} {spent / by:.2f}" for name, spent in used.most_common() if spent / by >= 0.005]
-    say(f"{title}: {', '.join(shares)}")
+    print_line(f"{title}: {', '.join(shares)}")
 
 
 def used_ms(nodes: Iterable[Node]) -> Counter[str]:

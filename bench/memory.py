@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from bench.figures import clean_up_on_sigterm, machine, say, table
+from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.ours import Ours
 from bench.pair import NODES, resting
 from bench.peer import Peer, missing, versions
@@ -27,7 +27,7 @@ DAEMONS = re.compile(
 )
 
 
-class Held(msgspec.Struct, frozen=True):
+class MemoryUse(msgspec.Struct, frozen=True):
     """The memory use of one daemon, or of all daemons on a node."""
 
     name: str
@@ -43,21 +43,21 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"skipped: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(machine())
+    print_line(machine())
     absent = missing()
-    totals: dict[str, tuple[Held, float]] = {}
+    totals: dict[str, tuple[MemoryUse, float]] = {}
     try:
         contestants: list[tuple[str, type[Ours] | type[Peer]]] = [("Pacekeeper", Ours)]
         if absent:
-            say(f"skipped: Pacemaker and Corosync: {absent}")
+            print_line(f"skipped: Pacemaker and Corosync: {absent}")
         else:
             contestants.append(("Pacemaker and Corosync", Peer))
         for title, make in contestants:
             with resting(make) as lab:
                 for name in NODES:
-                    totals[f"{title}, {name}"] = look(lab[name], f"{title}, {name}", options.seconds)
+                    totals[f"{title}, {name}"] = measure_node(lab[name], f"{title}, {name}", options.seconds)
     except KeyboardInterrupt:
         return 130
     except LabError as error:
@@ -71,11 +71,11 @@ def main() -> int:
     if len(totals) == 2 * len(NODES):
         ours, theirs = ([held.pss_kib for held, _ in list(totals.values())[half]] for half in (slice(2), slice(2, 4)))
         rows.append(("Pacekeeper / Pacemaker and Corosync", f"{sum(ours) / sum(theirs):.2f} x", "", ""))
-    say("\n" + table(rows) + ("" if absent else versions() + "\n"))
+    print_line("\n" + table(rows) + ("" if absent else versions() + "\n"))
     return 0
 
 
-def look(node: Node, title: str, seconds: int) -> tuple[Held, float]:
+def measure_node(node: Node, title: str, seconds: int) -> tuple[MemoryUse, float]:
     """Return the total memory of a node's daemons, and their CPU percentage over the given time."""
     time.sleep(CALM_S)
     before = {pid: _cpu_ns([pid]) for pid, command in node.processes() if DAEMONS.search(" ".join(command))}
@@ -85,8 +85,8 @@ def look(node: Node, title: str, seconds: int) -> tuple[Held, float]:
     helds = [_held(pid, name) for pid, name in daemons]
     for held, percent in sorted(zip(helds, used.values(), strict=True), key=lambda each: -each[0].pss_kib):
         sizes = f"{held.pss_kib / 1024:.1f} MiB, private {held.own_kib / 1024:.1f} MiB"
-        say(f"  {title}: {held.name} {sizes}, {percent:.2f} % of a core")
-    total = Held("all", sum(held.pss_kib for held in helds), sum(held.own_kib for held in helds))
+        print_line(f"  {title}: {held.name} {sizes}, {percent:.2f} % of a core")
+    total = MemoryUse("all", sum(held.pss_kib for held in helds), sum(held.own_kib for held in helds))
     return total, sum(used.values())
 
 
@@ -96,8 +96,8 @@ def _name(command: list[str]) -> str:
     return next(name for name in match.groups() if name)
 
 
-def _held(pid: int, name: str) -> Held:
-    return Held(name, _pages(pid)["Pss"], own_kib(pid))
+def _held(pid: int, name: str) -> MemoryUse:
+    return MemoryUse(name, _pages(pid)["Pss"], own_kib(pid))
 
 
 def own_kib(pid: int) -> int:

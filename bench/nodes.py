@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from bench import service
-from bench.figures import clean_up_on_sigterm, machine, say, table
+from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.many import used_ms
 from bench.ours import EXAMPLE, LOG, Ours
 from bench.peer import COROSYNC_LOG, TOOLS, Peer, missing, versions
@@ -57,16 +57,16 @@ def main() -> int:
     options = parser.parse_args()
     if options.simulated:
         course = begin_and_lose_one(options.simulated)
-        say(f"idle {course.to_idle_ms} ms after the start, and {course.to_decision_ms} ms after a power cut")
-        say(f"{course.elections} elections; each event takes {EVENT_US} µs of its node's processor")
+        print_line(f"idle {course.to_idle_ms} ms after the start, and {course.to_decision_ms} ms after a power cut")
+        print_line(f"{course.elections} elections; each event takes {EVENT_US} µs of its node's processor")
         return 0
     clean_up_on_sigterm()
     if reason := available():
-        say(f"skipped: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(machine())
+    print_line(machine())
     reason = "--alone was given" if options.alone else missing()
-    say(f"skipped: Corosync: {reason}" if reason else versions())
+    print_line(f"skipped: Corosync: {reason}" if reason else versions())
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for count in (int(text) for text in options.nodes.split(",")):
@@ -74,13 +74,13 @@ def main() -> int:
             gap_s = options.gap if count > TOGETHER_MAX else 0.0
             ours = _ours(names, gap_s, options.seconds, options.logs)
             rows.append((str(count), *ours, "" if reason else _corosync(names, gap_s)))
-            say("  " + ", ".join(rows[-1]))
+            print_line("  " + ", ".join(rows[-1]))
     except KeyboardInterrupt:
         return 130
     except LabError as error:
         sys.stderr.write(f"nodes: {error}\n")
         return 1
-    say("\n" + table(rows))
+    print_line("\n" + table(rows))
     return 0
 
 
@@ -129,7 +129,7 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tup
     before = used_ms(lab.nodes.values())
     time.sleep(seconds)
     share = (used_ms(lab.nodes.values()) - before).total() / 10 / seconds / len(names)
-    say(f"  idle after {idle - begun} ms; each idle node uses {share:.2f}% of a core")
+    print_line(f"  idle after {idle - begun} ms; each idle node uses {share:.2f}% of a core")
     dc = cluster.coordinator(names[0])
     victim = next(name for name in reversed(names) if name != dc)
     cut = boottime_ms()
@@ -152,7 +152,7 @@ def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> in
             started.append(pool.submit(start, name))
         for each in started:
             each.result()
-    say(f"  the start commands took {time.monotonic() - first:.0f} s")
+    print_line(f"  the start commands took {time.monotonic() - first:.0f} s")
     return boottime_ms()
 
 

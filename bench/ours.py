@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-from bench.peer import TOKEN_MS, lay_corosync_conf, ring_lost_at
+from bench.peer import TOKEN_MS, ring_lost_at, write_corosync_conf
 from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
@@ -84,7 +84,7 @@ class OursOnCorosync(Ours):
         """Write the configuration files. The nodes must be off."""
         super().__init__(lab)
         lab.write_cluster_files(f"engine corosync\nlogfile {LOG}\ninitdead 5\n", (EXAMPLE / "authkeys").read_text())
-        lay_corosync_conf(lab, TOKEN_MS)
+        write_corosync_conf(lab, TOKEN_MS)
 
     def lost_at(self, name: str, since_ms: int) -> int | None:
         """Return the first time after `since_ms` at which Corosync logged the loss of a peer."""

@@ -57,7 +57,7 @@ class Peer:
     def __init__(self, lab: Lab, *, token_ms: int = TOKEN_MS) -> None:
         """Write corosync.conf with the token timeout `token_ms`. The nodes must be off."""
         self.lab = lab
-        lay_corosync_conf(lab, token_ms)
+        write_corosync_conf(lab, token_ms)
 
     def boot(self, name: str, cib: str = "") -> None:
         """Power on a node. At its first boot, clear Pacemaker's state and install `cib` as its cib.xml."""
@@ -143,7 +143,7 @@ def ring_lost_at(node: Node, since_ms: int) -> int | None:
     return next((at for at in _times(node, COROSYNC_LOG, _LOST) if at >= since_ms), None)
 
 
-def lay_corosync_conf(lab: Lab, token_ms: int) -> None:
+def write_corosync_conf(lab: Lab, token_ms: int) -> None:
     """Write corosync.conf on all nodes, which must be off."""
     for node in lab.nodes.values():
         directory = node.file("/etc/corosync")

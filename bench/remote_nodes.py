@@ -26,9 +26,9 @@ import msgspec
 from lxml import etree
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.light_machines import READY
-from bench.many import LOOK_S, PROVIDERS, QUIET_S
+from bench.many import POLL_S, PROVIDERS, QUIET_S
 from bench.ours import Ours
 from bench.peer import PACEMAKER_LOG, Peer, versions
 from bench.peer_remoted import peer_remoted
@@ -200,16 +200,16 @@ def main() -> int:
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"skipped: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(f"{machine()}\n{options.services} services on {options.remotes} remote nodes, {len(MEMBERS)} members")
+    print_line(f"{machine()}\n{options.services} services on {options.remotes} remote nodes, {len(MEMBERS)} members")
     runs: dict[str, list[Run]] = {"ours": [], "peer": [], "light": []}
     wanted = [options.only] if options.only else [side for side in runs if side != "light" or options.light]
     code = 0
     try:
         with peer_remoted(options.peer_remoted) if "peer" in wanted else nullcontext("") as daemon:
             if daemon:
-                say(f"skipped: Pacemaker and Corosync: {daemon}" if isinstance(daemon, str) else versions())
+                print_line(f"skipped: Pacemaker and Corosync: {daemon}" if isinstance(daemon, str) else versions())
             for side in wanted * options.runs:
                 if side != "peer" or isinstance(daemon, Path):
                     runs[side].append(_run(side, options, Path(daemon)))
@@ -222,12 +222,12 @@ def main() -> int:
     for field, title in ROWS.items():
         ours, peer, light = ([getattr(run, field) for run in side] for side in runs.values())
         rows.append((title, cell(ours), cell(peer), "" if field == "restarted" else ratio(ours, peer), cell(light)))
-    say("\n" + table(rows))
+    print_line("\n" + table(rows))
     return code
 
 
 def _run(side: str, options: argparse.Namespace, daemon: Path) -> Run:
-    say(f"{side}: starting the nodes")
+    print_line(f"{side}: starting the nodes")
     light = side == "light"
     remotes = [f"remote{number}" for number in range(options.light if light else options.remotes)]
     services = [f"service{number}" for number in range(options.light if light else options.services)]
@@ -250,8 +250,8 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     def rest(what: str, since_ms: int, placed: Placed) -> int:
         """Wait until the resources are in place and return the elapsed milliseconds."""
         while (at := site.rested_at(dc, since_ms, since_ms + limit_ms, placed)) is None:
-            _pause(since_ms + limit_ms, f"timed out after {limit_ms // 1000} s (--limit) waiting until {what}", LOOK_S)
-        say(f"  {what} after {at - since_ms} ms")
+            _pause(since_ms + limit_ms, f"timed out after {limit_ms // 1000} s (--limit) waiting until {what}", POLL_S)
+        print_line(f"  {what} after {at - since_ms} ms")
         return at - since_ms
 
     def add(what: str, more: str, placed: Placed) -> int:

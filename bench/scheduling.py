@@ -24,7 +24,7 @@ from types import TracebackType
 
 import msgspec
 
-from bench.figures import clean_up_on_sigterm, machine, say, table
+from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.generated import SITUATIONS, cluster, mixed, without
 from bench.peer import TOOLS, missing, versions
 from cib.document import Document
@@ -59,19 +59,19 @@ def main() -> int:
     parser.add_argument("--repeat", type=int, default=5)
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(machine())
+    print_line(machine())
     if reason := missing():
-        say(f"skipped: crm_simulate: {reason}")
+        print_line(f"skipped: crm_simulate: {reason}")
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory)
         if not reason:
             floor = statistics.median(_simulate_ms(_written(path, cluster(0, 1))) for _ in range(options.repeat))
-            say(f"{versions()}; crm_simulate on an empty cluster: {floor:.0f} ms")
+            print_line(f"{versions()}; crm_simulate on an empty cluster: {floor:.0f} ms")
         try:
             figures = list(_measure(path, options.largest, options.repeat, with_peer=not reason))
         except KeyboardInterrupt:
             return 130
-    say("\n" + _report(figures))
+    print_line("\n" + _report(figures))
     return 0
 
 
@@ -106,7 +106,7 @@ def _figure(question: str, primitives: int, nodes: int, file: Path, repeat: int,
             f"({question}, {primitives} primitives, {nodes} nodes)"
         )
     figure = Figure(question, primitives, nodes, actions, statistics.median(both), statistics.median(decide), peer)
-    say(f"  {figure}")
+    print_line(f"  {figure}")
     return figure
 
 

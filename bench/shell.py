@@ -18,7 +18,7 @@ from pathlib import Path
 import pexpect
 
 from bench.commands import Call, calls, row
-from bench.figures import cell, machine, say, table
+from bench.figures import cell, machine, print_line, table
 from bench.generated import cluster, without
 from bench.peer import TOOLS
 from crmsh.levels.framework import ShellSession
@@ -42,8 +42,8 @@ def main() -> int:
     if shutil.which("crm", path=TOOLS):
         shells.append(f"{TOOLS}/crm")
     else:
-        say(f"skipped: crmsh is not in {TOOLS} (Debian: crmsh)")
-    say(machine())
+        print_line(f"skipped: crmsh is not in {TOOLS} (Debian: crmsh)")
+    print_line(machine())
     rows: list[tuple[str, ...]] = [("ms for one call", "CPU: ours", "crmsh", "ours / crmsh", "elapsed: ours", "crmsh")]
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
@@ -74,13 +74,13 @@ def main() -> int:
         environment = {**os.environ, "CIB_file": f"{directory}/10.xml", "HOME": name, "TERM": "xterm"}
         prompts = [[_prompt(shell, environment) for _ in range(options.batches)] for shell in shells]
         rows.append(row("time to interactive prompt", prompts[0], prompts[1] if prompts[1:] else []))
-        say("\n" + table(rows))
-        say(
+        print_line("\n" + table(rows))
+        print_line(
             _typed_and_loaded(
                 directory, shells[0], options.batches, {**environment, "CIB_file": f"{directory}/new.xml"}
             )
         )
-        say(_completion(directory / "1000.xml"))
+        print_line(_completion(directory / "1000.xml"))
     return 0
 
 

@@ -24,7 +24,7 @@ from pathlib import Path
 
 from bench import service
 from bench.failover import ANSWER_S, NODES, SETTLE_S, client_of, first_answer
-from bench.figures import cell, clean_up_on_sigterm, machine, say, table
+from bench.figures import cell, clean_up_on_sigterm, machine, print_line, table
 from bench.ours import EXAMPLE, LOG, Ours, ha_cf
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
@@ -66,12 +66,12 @@ def main() -> int:
     parser.add_argument("--burners", type=int, default=os.cpu_count(), help="number of CPU-bound processes for --calm")
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(machine())
+    print_line(machine())
     program = shutil.which("keepalived")
     if program is None:
-        say("skipped: keepalived is not found (Debian: keepalived)")
+        print_line("skipped: keepalived is not found (Debian: keepalived)")
     try:
-        say(calm(program, options.calm, options.burners) if options.calm else compare(program, options.runs))
+        print_line(calm(program, options.calm, options.burners) if options.calm else compare(program, options.runs))
     except KeyboardInterrupt:
         return 130
     except (LabError, TimeoutError) as error:

@@ -200,7 +200,7 @@ def node_name(document: Document, name: str) -> str:
     return next((uname for uname, _ in listed if uname.lower() == name.lower()), name)
 
 
-def recorded_node_number(document: Document) -> int:
+def kept_node_number(document: Document) -> int:
     """Return the highest assigned node id as recorded in `last-node-id`, or 0."""
     return node_number(cluster_options(document).values.get(LAST_NODE_ID, ""))
 
@@ -209,7 +209,7 @@ def highest_node_number(document: Document) -> int:
     """Return the highest numeric id of any current or former node."""
     sections = [document.section(name) for name in ("nodes", "status")]
     present = [node_number(node.get("id", "")) for section in sections if section is not None for node in section]
-    return max([recorded_node_number(document), *present])
+    return max([kept_node_number(document), *present])
 
 
 def node_number(text: str) -> int:

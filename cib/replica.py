@@ -155,7 +155,7 @@ class Replica:
         return self._persister.failure
 
     @property
-    def in_sync(self) -> bool:
+    def in_step(self) -> bool:
         """Whether the document is synchronised with the DC's."""
         return self._in_step
 

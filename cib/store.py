@@ -60,7 +60,7 @@ _NO_FILE = (0, 0, 0)
 _KEPT = re.compile(r"kept-(\d+)\.json$")
 
 
-class ConflictingCopy(msgspec.Struct, frozen=True):
+class KeptCib(msgspec.Struct, frozen=True):
     """Metadata of a CIB that was saved as a conflicting copy."""
 
     name: str
@@ -150,7 +150,7 @@ class Store:
         """Whether this node has never had a CIB, in which case haresources may be imported."""
         return self.origin is DocumentOrigin.EMPTY
 
-    def pop_notes(self) -> list[Note]:
+    def take_notes(self) -> list[Note]:
         """Return and clear the log messages collected since the last call."""
         notes, self.notes = self.notes, []
         return notes
@@ -246,12 +246,12 @@ class Store:
         )
         return None
 
-    def divergences(self) -> tuple[ConflictingCopy, ...]:
+    def divergences(self) -> tuple[KeptCib, ...]:
         """Return the saved conflicting copies, newest first. Raise `CibError` on a disk error."""
-        found: list[ConflictingCopy] = []
+        found: list[KeptCib] = []
         for data in self._descriptions():
             try:
-                found.append(from_json(data or b"", ConflictingCopy))
+                found.append(from_json(data or b"", KeptCib))
             except msgspec.MsgspecError:
                 continue
         return tuple(found)
@@ -388,7 +388,7 @@ class Store:
         numbers = _numbers(self._files, _KEPT)
         number = numbers[-1] + 1 if numbers else 1
         name = f"kept-{number}.xml"
-        about = ConflictingCopy(name, aside.version, digest, aside.reason, int(time.time()))
+        about = KeptCib(name, aside.version, digest, aside.reason, int(time.time()))
         self._files.write(name, aside.content)
         self._files.write(f"kept-{number}.json", msgspec.json.encode(about) + b"\n")
         self._files.sync()

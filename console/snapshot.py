@@ -258,7 +258,7 @@ class SnapshotCache:
     ) -> None:
         """Create the cache. `outline` reads a cheaper summary, or returns None if the full CIB should be used."""
         self._origin, self._outline = origin, outline
-        self._picture: Snapshot | None = None
+        self._snapshot: Snapshot | None = None
         self._outlined: Snapshot | None = None
 
     @property
@@ -279,12 +279,12 @@ class SnapshotCache:
 
     def snapshot(self) -> Snapshot:
         """Return a snapshot of the current CIB. Raises Failure."""
-        known = self._picture
+        known = self._snapshot
         reading = self._origin.read(known.reading if known is not None else None)
         if known is None or reading is not known.reading:
             configured = (
                 known.configured if known is not None and known.configured.is_valid_for(reading.document) else None
             )
-            known = self._picture = Snapshot(reading, configured)
+            known = self._snapshot = Snapshot(reading, configured)
         known.contact = self._origin.contact
         return known

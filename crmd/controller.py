@@ -32,7 +32,6 @@ from crmd.events import (
     ClientAsked,
     ControllerSettings,
     Effect,
-    ErrandDone,
     Event,
     ExecutorConnected,
     ExecutorGone,
@@ -41,6 +40,7 @@ from crmd.events import (
     FromLink,
     HeartbeatGone,
     LinkEnded,
+    NodeTaskDone,
     Paused,
     Scheduled,
     ScheduleFailed,
@@ -78,7 +78,7 @@ from crmd.member.remote_connections import SEARCH_TIMER
 from crmd.messages import (
     ClusterState,
 )
-from crmd.outbox import Common, Outbox, Say, TellDc, take
+from crmd.outbox import Common, Outbox, SendToMembers, TellDc, take
 from crmd.peer_messages import (
     ABILITIES,
     NO_TERM,
@@ -298,7 +298,7 @@ class Controller:
                 member.on_client_request(event, now)
             case Persisted() | PersistFailed() | Examined() | TriedOut() | DocumentRead():
                 member.local_replica.done(event, now)
-            case ErrandDone(sender, number, reply):
+            case NodeTaskDone(sender, number, reply):
                 self._outbox.send(sender, ForwardAnswer(number, reply))
             case WallClock(offset_ms):
                 self._offset_ms = offset_ms
@@ -414,7 +414,7 @@ class Controller:
     def _perform(self, effect: Common | PartEffect) -> None:
         now, member, dc = self._now, self._member, self._dc
         match effect:
-            case Say(to, message):
+            case SendToMembers(to, message):
                 self._send(to, message)
             case TellDc(message):
                 if self.dc:

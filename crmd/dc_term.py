@@ -416,8 +416,8 @@ class DcTerm:
             transition, action = timer.about
             dc.execution.fence_again(transition, action, now)
         elif kind == FENCED_HERE_TIMER:
-            request, life = timer.about
-            dc.execution.fencings.had_time_to_reboot(request, life, now)
+            request, incarnation = timer.about
+            dc.execution.fencings.had_time_to_reboot(request, incarnation, now)
         else:
             # These timers only trigger `advance`, which follows every event.
             assert kind in (HOLD_TIMER, BURST_TIMER, PATIENCE_TIMER), f"unknown timer {timer.name}"

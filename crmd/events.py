@@ -99,8 +99,8 @@ class Paused(msgspec.Struct, frozen=True, tag=True):
     duration_ms: int
 
 
-class ErrandDone(msgspec.Struct, frozen=True, tag=True):
-    """The result of a task that `DoErrand` requested."""
+class NodeTaskDone(msgspec.Struct, frozen=True, tag=True):
+    """The result of a task that `RunNodeTask` requested."""
 
     sender: str
     number: int
@@ -141,7 +141,7 @@ Event = (
     | ClientAsked
     | StoreEvent
     | BackgroundResult
-    | ErrandDone
+    | NodeTaskDone
     | FromLink
     | LinkEnded
     | WallClock
@@ -219,8 +219,8 @@ class FencingRecorded(msgspec.Struct, frozen=True, tag=True):
     record: FenceRecord
 
 
-class DoErrand(msgspec.Struct, frozen=True, tag=True):
-    """Perform a node task in the background for a client on member `sender`. The result is `ErrandDone`."""
+class RunNodeTask(msgspec.Struct, frozen=True, tag=True):
+    """Perform a node task in the background for a client on member `sender`. The result is `NodeTaskDone`."""
 
     sender: str
     number: int
@@ -253,7 +253,7 @@ Effect = (
     | ToExecutor
     | StoreEffect
     | BackgroundWork
-    | DoErrand
+    | RunNodeTask
     | OpenLink
     | OverLink
     | CloseLink

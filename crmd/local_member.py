@@ -18,9 +18,9 @@ from crmd.dc.outbox import Happened
 from crmd.events import (
     ClientAsked,
     ControllerSettings,
-    DoErrand,
     FromLink,
     LinkEnded,
+    RunNodeTask,
     ToClient,
     ToHeartbeat,
 )
@@ -372,7 +372,7 @@ class LocalMember:
             case Forward(number, CheckFencing() as request):
                 self.fencing_checks.submit(sender, number, request, self.local_fencer.resets, now)
             case Forward(number, request, _, asker) if isinstance(request, Errand):
-                self._outbox.put(DoErrand(sender, number, request, asker))
+                self._outbox.put(RunNodeTask(sender, number, request, asker))
             case ForwardAnswer(number) if number >= 0:
                 self.clients.on_reply(message)
                 self.private.on_reply(sender, message)

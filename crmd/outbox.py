@@ -16,7 +16,7 @@ from crmd.timers import Timer
 from ipc.log.record import Level, Note
 
 
-class Say(msgspec.Struct, frozen=True, tag=True):
+class SendToMembers(msgspec.Struct, frozen=True, tag=True):
     """Send a message to the members in `to`, which may include this node, or to all other members if it is empty."""
 
     to: tuple[str, ...]
@@ -29,7 +29,7 @@ class TellDc(msgspec.Struct, frozen=True, tag=True):
     message: PeerMessage
 
 
-Common = Effect | Say | TellDc
+Common = Effect | SendToMembers | TellDc
 
 Asked = TypeVar("Asked", contravariant=True)
 Each = TypeVar("Each")
@@ -47,7 +47,7 @@ class Outbox(Generic[Asked]):
 
     def send(self, to: str, message: PeerMessage) -> None:
         """Queue a message to one member, or to all other members if `to` is empty."""
-        self.effects.append(Say((to,) if to else (), message))
+        self.effects.append(SendToMembers((to,) if to else (), message))
 
     def note(self, level: Level, event: str, text: str, **fields: str | int | bool) -> None:
         """Queue a log record."""

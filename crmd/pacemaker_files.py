@@ -116,7 +116,7 @@ def open_store(root: Path, directory: Path, validator: Validator) -> Store:
         )
         store.notes.append(Note("error", "cib.restored", text))
         return store
-    earlier, store = store.pop_notes(), Store.open(directory, validator)
+    earlier, store = store.take_notes(), Store.open(directory, validator)
     text = f"importing {source}, which was replaced while this node was stopped (for example by 'pcs config restore')"
     store.notes[:0] = [*earlier, Note("warning", "cib.restored", text)]
     return store

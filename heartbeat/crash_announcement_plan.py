@@ -13,7 +13,7 @@ QUICK_ANNOUNCEMENTS = 20
 """The number of initial announcements sent in quick succession, so that one arrives within deadtime despite loss."""
 
 SLOW_MS = 1000
-EMPTYING_MS_MAX = 20 * 60_000
+DRAIN_MS_MAX = 20 * 60_000
 """How long a node may announce that it is draining. This equals the time limit for a clean leave."""
 
 HOLDS_MS = 3 * SLOW_MS + 500
@@ -22,7 +22,7 @@ HOLDS_MS = 3 * SLOW_MS + 500
 This tolerates two lost datagrams, and limits the failover delay if the machine loses power while draining.
 """
 
-DRAIN_ANNOUNCEMENTS = QUICK_ANNOUNCEMENTS + EMPTYING_MS_MAX // SLOW_MS
+DRAIN_ANNOUNCEMENTS = QUICK_ANNOUNCEMENTS + DRAIN_MS_MAX // SLOW_MS
 FINAL_ANNOUNCEMENTS = 10
 """The number of times that the final result is announced."""
 

@@ -368,10 +368,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             return []
         effects = self._settle_promise(now) if self._lifecycle is Lifecycle.LIVING else []
         effects += self._notify_peer_states()
-        emptying = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
-        if emptying != self._draining_reported:
-            self._draining_reported = emptying
-            effects.append(ToController(emptying))
+        draining = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
+        if draining != self._draining_reported:
+            self._draining_reported = draining
+            effects.append(ToController(draining))
         if (given := self._peer_promises.given) != self._resets_reported:
             self._resets_reported = given
             effects.append(ToController(SelfResets(given)))

@@ -73,7 +73,7 @@ from heartbeat.supervision.events import (
 )
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from heartbeat.timing import FEW_PEERS, Timing
-from heartbeat.views.draining_peers import TIMER_PREFIX as EMPTYING_TIMERS
+from heartbeat.views.draining_peers import TIMER_PREFIX as DRAIN_TIMERS
 from heartbeat.views.failure_detector import TIMER_PREFIX as DETECTOR_TIMERS
 from heartbeat.views.failure_detector import Detector
 from heartbeat.views.heartbeat_sender import EARLY_TIMER, AdvertisedState, Announcer, HeartbeatExtras
@@ -128,7 +128,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return self._detector.hears
 
     @property
-    def last_words_understood(self) -> bool:
+    def crash_announcements_supported(self) -> bool:
         """Whether all known peers support crash announcements."""
         return self._detector.all_understand(UNDERSTANDS_LAST_WORDS)
 
@@ -215,8 +215,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _timer(self, name: str, now: Milliseconds) -> list[Effect]:
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
-        if name.startswith(EMPTYING_TIMERS):
-            return [*self._draining.expire(name.removeprefix(EMPTYING_TIMERS))]
+        if name.startswith(DRAIN_TIMERS):
+            return [*self._draining.expire(name.removeprefix(DRAIN_TIMERS))]
         if self._lifecycle is Lifecycle.BEGINNING:
             return []
         if name in (HEARTBEAT_TIMER, EARLY_TIMER) and self._membership.is_overdue(now):

@@ -30,19 +30,19 @@ def address(opening: Call, serving: Callable[[], Call]) -> str:
 
     `opening` runs `OPENING` on a node. `serving` returns the command that starts its console. Raises LabError.
     """
-    found = way_in(opening)
+    found = login_url(opening)
     if found:
         return found
     _start(serving())
     deadline = time.monotonic() + START_S
-    while not (found := way_in(opening)):
+    while not (found := login_url(opening)):
         if time.monotonic() > deadline:
             raise LabError(f"the console did not start within {START_S:g} s")
         time.sleep(_POLL_S)
     return found
 
 
-def on_all(node: Node, nodes: Iterable[Node]) -> str:
+def start_on_all_nodes(node: Node, nodes: Iterable[Node]) -> str:
     """Return a login URL for a node in a network namespace.
 
     The console is started on every running node, so that it can show the history of the whole cluster.
@@ -60,10 +60,10 @@ def on_all(node: Node, nodes: Iterable[Node]) -> str:
             keys = first.run(["sh", "-c", f"tar -C / -cf - .{_KEYS} | base64"]).stdout
             other.run(["sh", "-c", "base64 -d | tar -C / -xf -"], stdin=keys)
         started(other)
-    return started(node).replace(f":{PORT}/", f":{_port_here(node)}/")
+    return started(node).replace(f":{PORT}/", f":{_forwarded_port(node)}/")
 
 
-def _port_here(node: Node) -> int:
+def _forwarded_port(node: Node) -> int:
     """Return a loopback port of the host that is forwarded to the node's console until the node is powered off."""
     known = node.run(["cat", "/run/console-port"], check=False).stdout
     if known:
@@ -86,7 +86,7 @@ def _start(call: Call, *descriptors: int) -> None:
         raise LabError(f"cannot start the console: {error}") from error
 
 
-def way_in(opening: Call) -> str:
+def login_url(opening: Call) -> str:
     """Return a login URL, or an empty string if the console is not running."""
     command, environment = opening
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Protocol
 
 from lab import loopback
-from lab.loopback import LoopbackStage
+from lab.loopback import LoopbackDemo
 from lab.namespaces.lab import KEPT, PREFIX, Lab, detach_disks
 from lab.namespaces.node import UMASK, LabError, Node
 
@@ -86,7 +86,7 @@ class OnLoopback:
     """A cluster on loopback addresses."""
 
     def __init__(self, directory: Path) -> None:
-        self._stage = LoopbackStage.take_over(directory)
+        self._stage = LoopbackDemo.take_over(directory)
 
     def enter(self, name: str, command: list[str]) -> tuple[list[str], dict[str, str]]:
         environment = self._stage.environment(full_name(name, loopback.NODES))
@@ -141,7 +141,7 @@ def main() -> int:
         sys.stderr.write("lab: no lab cluster is running; start one with './run demo --keep'\n")
         return 1
     try:
-        return act(directories[0], words)
+        return run_subcommand(directories[0], words)
     except LabError as error:
         sys.stderr.write(f"lab: {error}\n")
         return 1
@@ -151,7 +151,7 @@ def _names_node(words: list[str]) -> bool:
     return len(words) == 2 and words[0] in ("kill", "start", "console")
 
 
-def act(directory: Path, words: list[str]) -> int:
+def run_subcommand(directory: Path, words: list[str]) -> int:
     """Run a subcommand on the cluster in `directory`. Raises LabError."""
     if words == ["stop"]:
         stop(directory)

@@ -56,7 +56,7 @@ class LoopbackCluster:
         """`addresses` maps each node's name to its loopback address."""
         self.directory, self.addresses = directory, addresses
 
-    def lay(self, settings: str, authkeys: str, port: int) -> None:
+    def write_files(self, settings: str, authkeys: str, port: int) -> None:
         """Create the nodes' directories and files. `settings` is ha.cf without its log, link and node directives."""
         links = "".join(f"ucast lo {address}\n" for address in self.addresses.values())
         for name in self.addresses:
@@ -164,7 +164,7 @@ class LoopbackCluster:
             shutil.rmtree(self.directory, ignore_errors=True)
 
 
-class LoopbackStage(LoopbackCluster):
+class LoopbackDemo(LoopbackCluster):
     """The demo's two nodes, each with its own web server."""
 
     left_out: tuple[str, ...] = (
@@ -182,12 +182,12 @@ class LoopbackStage(LoopbackCluster):
         super().__init__(Path(tempfile.mkdtemp(prefix=PREFIX)), _ADDRESS_OF)
         while (port := free_port(ADDRESSES)) == self.web_port:
             pass
-        self.lay(SETTINGS, (example / "authkeys").read_text(), port)
+        self.write_files(SETTINGS, (example / "authkeys").read_text(), port)
         for name in NODES:
-            self._lay_service(example, name)
+            self._install_service(example, name)
 
     @classmethod
-    def take_over(cls, directory: Path) -> "LoopbackStage":
+    def take_over(cls, directory: Path) -> "LoopbackDemo":
         """Attach to a cluster that `keep` left running. Raises LabError if the directory contains none."""
         stage = cls.__new__(cls)
         LoopbackCluster.__init__(stage, directory, _ADDRESS_OF)
@@ -197,7 +197,7 @@ class LoopbackStage(LoopbackCluster):
             raise LabError(f"{directory} does not contain a running cluster: {error}") from error
         return stage
 
-    def _lay_service(self, example: Path, name: str) -> None:
+    def _install_service(self, example: Path, name: str) -> None:
         base = self.directory / name
         config = base / "config"
         (config / "resource.d").mkdir()

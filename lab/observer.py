@@ -30,7 +30,7 @@ class StatusSample:
     """For each resource, the comma-separated nodes on which it is active."""
 
 
-class Observer:
+class StatusRecorder:
     """A thread that records a `StatusSample` at every change until it is closed."""
 
     def __init__(self, directories: Callable[[], NodeDirectories], check: Callable[[], None] = lambda: None) -> None:
@@ -41,16 +41,16 @@ class Observer:
         """
         self._check = check
         self._directories = directories
-        self._sights: list[StatusSample] = []
+        self._samples: list[StatusSample] = []
         self._changed = threading.Condition()
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._watch, name="observer", daemon=True)
         self._thread.start()
 
-    def sights(self) -> list[StatusSample]:
+    def samples(self) -> list[StatusSample]:
         """Return all samples so far, oldest first."""
         with self._changed:
-            return list(self._sights)
+            return list(self._samples)
 
     def wait(self, what: str, condition: Callable[[StatusSample], bool], since: int, timeout_s: float) -> StatusSample:
         """Wait for the first sample that was current at or after `since` and meets the condition.
@@ -64,14 +64,14 @@ class Observer:
             with self._changed:
                 found = self._changed.wait_for(lambda: self._find(condition, since), min(left, CHECK_S))
         if found is None:
-            last = self._sights[-1] if self._sights else "nothing"
+            last = self._samples[-1] if self._samples else "nothing"
             raise TimeoutError(
                 f"timed out after {timeout_s:.0f} s waiting for this condition: {what}; last status: {last}"
             )
         return found
 
     def _find(self, condition: Callable[[StatusSample], bool], since: int) -> StatusSample | None:
-        for sight, following in zip_longest(self._sights, self._sights[1:]):
+        for sight, following in zip_longest(self._samples, self._samples[1:]):
             in_force = sight.at >= since or following is None or following.at > since
             if in_force and condition(sight):
                 return sight
@@ -109,7 +109,7 @@ class Observer:
         if self._closing.is_set():
             return
         with self._changed:
-            self._sights.append(sight)
+            self._samples.append(sight)
             self._changed.notify_all()
 
 

@@ -317,15 +317,15 @@ class ExecutorDaemon:
         """
         agent = metadata_key(operation)
 
-        def take() -> None:
+        def on_loaded() -> None:
             traits = self._traits.traits(agent)
             lines = error_lines(sources, operation, traits) if sources else ()
             recorded = traits if _needs_traits(operation) else None
             self._handle(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
 
         if not _needs_traits(operation):
-            take()
-        elif not self._traits.when_fetched(agent, give := _once_with_deadline(event, operation, take)):
+            on_loaded()
+        elif not self._traits.when_fetched(agent, give := _once_with_deadline(event, operation, on_loaded)):
             give()
 
     def _agent_lost(self, run_id: int, pid: int, reason: str) -> None:

@@ -63,10 +63,10 @@ class RunDirectory:
         """Return the previous executor's state, and the pids of its surviving agents by run id."""
         make_directory(self._root, 0o700)
         make_directory(self._state, 0o700)
-        life = self._root / "life"
-        if _read_text(life) != boot_identity():
+        incarnation = self._root / "life"
+        if _read_text(incarnation) != boot_identity():
             self._wipe()
-            self._replace(life, boot_identity().encode())
+            self._replace(incarnation, boot_identity().encode())
         with contextlib.suppress(OSError):
             (self._root / SELF_STOP_FINISHED).unlink()
         records = self._read_all("resource-", SavedResource)

@@ -63,9 +63,9 @@ class ExecutorProcess:
         self._pid = 0
         self._watch = HangWatch(0)
         self._watching: asyncio.Task[None] | None = None
-        self._life = 0
+        self._incarnation = 0
         self._stop_at = 0
-        self._emptying: EmptyExecutor | None = None
+        self._draining: EmptyExecutor | None = None
         self._supervised: unix_sockets.Connection | None = None
         self._client: ExecutorClient | None = None
         self._talking = asyncio.Lock()
@@ -74,10 +74,10 @@ class ExecutorProcess:
         """Keep an executor running until it has stopped for the daemon's shutdown. Return the exit code."""
         async with await unix_sockets.serve(self._directories.heartbeat_socket, self._attached):
             while True:
-                self._life = max(self._life + 1, time.time_ns() // 1_000_000)
-                self._post(LifeBegan(self._life))
+                self._incarnation = max(self._incarnation + 1, time.time_ns() // 1_000_000)
+                self._post(LifeBegan(self._incarnation))
                 code = await self._run_incarnation()
-                emptied, self._emptying = self._emptying, None
+                emptied, self._draining = self._draining, None
                 self._post(SelfStopFinished())
                 if emptied is not None and emptied.ends:
                     return code
@@ -92,7 +92,7 @@ class ExecutorProcess:
 
     def drain(self, order: EmptyExecutor) -> None:
         """Instruct the executor to stop all resources and exit, now or as soon as it connects."""
-        self._emptying = order
+        self._draining = order
         self._send_stop_request()
         if not self._pid:
             kill_orphaned_executor(self._directories)
@@ -113,7 +113,7 @@ class ExecutorProcess:
             self._children.start("lrmd")
             how = await self._exits.get()
             async with self._talking:
-                if self._emptying is not None and how in _ENDS:
+                if self._draining is not None and how in _ENDS:
                     return _ENDS[how]
             self._note(Note("error", "process.died", f"lrmd has exited ({how}); restarting it"))
             pause_s = FIRST_PAUSE_S if time.monotonic() - began > LONGEST_PAUSE_S else min(2 * pause_s, LONGEST_PAUSE_S)
@@ -177,8 +177,8 @@ class ExecutorProcess:
 
     def _send_view(self) -> None:
         if self._supervised is not None:
-            self._supervised.send(msgspec.msgpack.encode(ViewState(VIEW, self._life, self._stop_at)))
+            self._supervised.send(msgspec.msgpack.encode(ViewState(VIEW, self._incarnation, self._stop_at)))
 
     def _send_stop_request(self) -> None:
-        if self._supervised is not None and self._emptying is not None:
-            self._supervised.send(msgspec.msgpack.encode(StopEverything(self._emptying.reason, self._emptying.leave)))
+        if self._supervised is not None and self._draining is not None:
+            self._supervised.send(msgspec.msgpack.encode(StopEverything(self._draining.reason, self._draining.leave)))

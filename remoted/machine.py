@@ -86,7 +86,7 @@ class RemoteMachine:
         self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
         self._now = Milliseconds(0)
         self._owner: _Owner | None = None
-        self._life = 0
+        self._incarnation = 0
         self._number = 0
         """The number of the latest state report, which may not have been sent yet."""
         self._tables_owed = 0
@@ -111,9 +111,9 @@ class RemoteMachine:
                 if self._owner is not None and self._owner.link == link:
                     self._note("warning", "owner.lost", f"lost the connection to {self.owner}")
                     self._disown("")
-            case LifeBegan(life):
+            case LifeBegan(incarnation):
                 self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
-                self._life = self._node.generation = life
+                self._incarnation = self._node.generation = incarnation
                 self._announce_lease()
             case SelfStopFinished():
                 self._set_lease(self._lease.after_self_stop())
@@ -166,7 +166,7 @@ class RemoteMachine:
                 case TellState():
                     self._ask_for_state()
                 case Ordered(join, order):
-                    self._on_request(order, current=join == (self._life, self._number))
+                    self._on_request(order, current=join == (self._incarnation, self._number))
                 case Release():
                     self._released()
 
@@ -272,7 +272,7 @@ class RemoteMachine:
             return
         self._owner.joined = True
         unrecorded, in_flight = self._node.recorder.unrecorded(), self._node.open_orders.in_flight()
-        self._send_to_owner(RemoteState(self._life, self._number, table, unrecorded, in_flight, self._stopping))
+        self._send_to_owner(RemoteState(self._incarnation, self._number, table, unrecorded, in_flight, self._stopping))
 
     def _send_to_owner(self, message: MachineToMember) -> None:
         """Send a message to the owner if it has joined. Otherwise the next join reports the same information."""

@@ -76,7 +76,7 @@ class Fencer:
     def __init__(self, node: str, chance: Chance, life: int = 0) -> None:
         """`life` is a number that differs for each start of this node's controller."""
         self._node = node
-        self._life = life
+        self._incarnation = life
         self._chance = chance
         self._out: list[FencerEffect] = []
         self._history = FencingHistory(node, self._out)
@@ -236,8 +236,8 @@ class Fencer:
                     self._finish(job, ok=True, device=event.message.device, by=event.sender, reason="")
                 else:
                     self._forward_failed(job, f"on {event.sender}: {event.message.reason}")
-            case ResetYourself(life):
-                if life == self._generations.get(self._node):
+            case ResetYourself(incarnation):
+                if incarnation == self._generations.get(self._node):
                     reason = f"{event.sender} requested self-fencing because no device can fence this node"
                     self._out.append(ResetOrdered(reason))
 
@@ -246,21 +246,27 @@ class Fencer:
         if answer := self._answered.get(waiter):
             self._out.append(SendFencer((waiter.sender,), answer))
         elif not any(waiter in job.waiters for job in self._jobs.values()):
-            life = max(message.life, self._generations.get(message.target, 0))
+            incarnation = max(message.life, self._generations.get(message.target, 0))
             if message.life and message.client == CLUSTER and self._has_restarted(message.target, message.life):
                 self._answer(waiter, message.target, message.action, False, "", _REJOINED)
                 return
             self._enlist(
-                waiter, message.target, message.action, message.timeout_ms, message.delay_ms, message.client, life,
+                waiter,
+                message.target,
+                message.action,
+                message.timeout_ms,
+                message.delay_ms,
+                message.client,
+                incarnation,
                 message.why,
-            )  # fmt: skip
+            )
 
     # Requests
 
     def _requested(self, event: FenceRequested) -> None:
-        waiter, life = LocalWaiter(event.id), self._generations.get(event.target, 0)
+        waiter, incarnation = LocalWaiter(event.id), self._generations.get(event.target, 0)
         self._enlist(
-            waiter, event.target, event.action, event.timeout_ms, event.delay_ms, event.client, life, event.why
+            waiter, event.target, event.action, event.timeout_ms, event.delay_ms, event.client, incarnation, event.why
         )
         if event.head_start_ms and (job := self._jobs.get(self._last_job)) is not None and waiter in job.waiters:
             job.head_start_ms = event.head_start_ms
@@ -658,20 +664,20 @@ class Fencer:
             if is_same_node(job.target, event.target) and job.action != "on":
                 job.life = self._generations.get(event.target, 0)
                 self._finish(job, ok=True, device=MANUAL, by=event.client, reason="")
-        wall, life = self._wall(), self._generations.get(event.target, 0)
+        wall, incarnation = self._wall(), self._generations.get(event.target, 0)
         self._last_job += 1
         self._history.publish(
             FenceRecord(
                 key=self._key(self._last_job), target=event.target, action="off", state=FencingState.SUCCESS,
                 origin=self._node, client=event.client, executed_by=self._node, device=MANUAL, asked_at=wall,
-                completed_at=wall, reason="manually confirmed as down", life=life,
+                completed_at=wall, reason="manually confirmed as down", life=incarnation,
             )
         )  # fmt: skip
         self._note(
             "warning", "fence.confirmed", f"{event.target} was manually confirmed as down; no device verified this",
             target=event.target, client=event.client,
         )  # fmt: skip
-        self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", life))
+        self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", incarnation))
 
     def _finish(self, job: FencingJob, *, ok: bool, device: str, by: str, reason: str, needless: bool = False) -> None:
         """Complete a job and reply to all its requesters. `needless` means that fencing is no longer required."""
@@ -737,7 +743,7 @@ class Fencer:
         self._wall_ahead_ms = wall * 1000 - self._now
 
     def _key(self, number: int) -> str:
-        return f"{self._node}.{self._wall()}.{self._life}.{number}"
+        return f"{self._node}.{self._wall()}.{self._incarnation}.{number}"
 
     def _wall(self) -> WallSeconds:
         return WallSeconds((self._now + self._wall_ahead_ms) // 1000)

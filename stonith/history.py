@@ -25,7 +25,7 @@ class FencingHistory:
         self._node = node
         self._out = out
         self._members: tuple[str, ...] = (node,)
-        self._life: int | None = None
+        self._incarnation: int | None = None
         """The local node's generation."""
         self._records: dict[str, FenceRecord] = {}
         self._cleaned: dict[str, None] = {}
@@ -50,9 +50,9 @@ class FencingHistory:
             else:
                 self._put(record)
 
-    def members_changed(self, members: tuple[str, ...], life: int | None) -> None:
+    def members_changed(self, members: tuple[str, ...], incarnation: int | None) -> None:
         """Record the current members and the local node's generation."""
-        self._members, self._life = members, life
+        self._members, self._incarnation = members, incarnation
 
     def has(self, key: str) -> bool:
         """Whether there is a record of this key."""
@@ -140,6 +140,6 @@ class FencingHistory:
         confirmation.
         """
         over = record.state.has_fenced(record.action) and is_same_node(record.target, self._node)
-        if over and record.life and record.life == self._life:
+        if over and record.life and record.life == self._incarnation:
             by = "an administrator" if record.device == MANUAL else f"{record.device} on {record.executed_by}"
             self._out.append(FencedAlive(f"{by} reported this node as fenced, but it is still running"))

@@ -32,14 +32,16 @@ class LastFencingTimes:
         """The latest fenced generation of each node."""
         self._witnessed: dict[str, Instant] = {}
 
-    def members_changed(self, lives: Mapping[str, int], at: Instant) -> None:
+    def members_changed(self, incarnations: Mapping[str, int], at: Instant) -> None:
         """Record the generations of the current members."""
-        before, self._here = self._here, {name.lower(): life for name, life in lives.items()}
+        before, self._here = self._here, {name.lower(): incarnation for name, incarnation in incarnations.items()}
         if before.get(self._node) != self._here.get(self._node):  # this node rejoined and may have missed restarts
             self._left.clear()
             self._witnessed.clear()
             return
-        self._left |= {name: (life, at) for name, life in before.items() if self._here.get(name) != life}
+        self._left |= {
+            name: (incarnation, at) for name, incarnation in before.items() if self._here.get(name) != incarnation
+        }
 
     def recorded(self, record: FenceRecord, at: Instant | None) -> None:
         """Process a new or changed fencing record. `at` is None if the time of the change is unknown."""
@@ -57,8 +59,8 @@ class LastFencingTimes:
         name = target.lower()
         instants = [self._witnessed[name]] if name in self._witnessed else []
         if name in self._left:
-            life, at = self._left[name]
-            if name not in self._ended or life > self._ended[name]:
+            incarnation, at = self._left[name]
+            if name not in self._ended or incarnation > self._ended[name]:
                 return WallSeconds(0)
             instants.append(at)
         times = (min(each.wall, present.wall - (present.now - each.now) // 1000) for each in instants)

@@ -34,13 +34,15 @@ class WatchdogFencing:
         """Replace the known reset promises."""
         self._nodes = nodes
 
-    def promised(self, target: str, life: int) -> WatchdogPromise:
+    def promised(self, target: str, incarnation: int) -> WatchdogPromise:
         """Return the reset promise of a node's incarnation. Raises NotCertain."""
         if not self._wanted_ms:
             raise NotCertain
         if self._hosts is not None and not any(is_same_node(host, target) for host in self._hosts):
             raise NotCertain("no fence_watchdog device lists it")
-        found = next((each for each in self._nodes if is_same_node(each.name, target) and each.life == life), None)
+        found = next(
+            (each for each in self._nodes if is_same_node(each.name, target) and each.life == incarnation), None
+        )
         if found is None:
             raise NotCertain("it has not reported an active watchdog for self-fencing")
         return found
@@ -49,9 +51,9 @@ class WatchdogFencing:
         """Return whether fencing-watchdog-timeout is too short for a node's watchdog and is therefore overridden."""
         return 0 < self._wanted_ms < FACTOR * promise.watchdog_ms
 
-    def down_at(self, target: str, life: int) -> Milliseconds:
+    def down_at(self, target: str, incarnation: int) -> Milliseconds:
         """Return the time at which a lost node has certainly reset itself. Raises NotCertain."""
-        found = self.promised(target, life)
+        found = self.promised(target, incarnation)
         if found.without_since is None:
             raise NotCertain("watchdog fencing requires a majority in a cluster of at least three nodes")
         return Milliseconds(found.without_since + max(self._wanted_ms, FACTOR * found.watchdog_ms))

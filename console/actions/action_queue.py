@@ -64,9 +64,9 @@ class ConfirmedAction(Struct, frozen=True):
     preview: Preview
 
 
-def version_of(picture: Snapshot) -> Version:
+def version_of(snapshot: Snapshot) -> Version:
     """Return the CIB version of a live cluster. Return UNKNOWN for a file, whose edits need not change the version."""
-    return picture.reading.document.version if picture.reading.live is not None else UNKNOWN
+    return snapshot.reading.document.version if snapshot.reading.live is not None else UNKNOWN
 
 
 class ActionQueue:
@@ -110,11 +110,11 @@ class ActionQueue:
 
         return ActionDefinition("Undo", f"Undo: {self.job(order.name, user).title}", "", work)
 
-    def preview(self, picture: Snapshot, order: Order, user: str) -> Shown:
+    def preview(self, snapshot: Snapshot, order: Order, user: str) -> Shown:
         """Return the preview and confirmation token for an action. Raise Failure if it cannot run."""
-        return self.dry_run(picture, order, user).shown
+        return self.dry_run(snapshot, order, user).shown
 
-    def dry_run(self, picture: Snapshot, order: Order, user: str) -> DryRunResult:
+    def dry_run(self, snapshot: Snapshot, order: Order, user: str) -> DryRunResult:
         """Return the result of `preview` together with the writes that the action would send to the cluster."""
         writes: list[Write] = []
 
@@ -122,21 +122,21 @@ class ActionQueue:
             simulate_action(kind, trial, order, tell)
             writes.extend(trial.writes)
 
-        is_live = picture.reading.live is not None
-        if picture.read_only:
-            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, f"changes are not possible: {picture.read_only}")
+        is_live = snapshot.reading.live is not None
+        if snapshot.read_only:
+            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, f"changes are not possible: {snapshot.read_only}")
         kind = self.kind(order, user)
         if needs_cluster(kind) and not is_live:
-            text = f"{order.action} needs a running cluster, but {picture.reading.name} is a saved configuration"
+            text = f"{order.action} needs a running cluster, but {snapshot.reading.name} is a saved configuration"
             raise Failure(exit_codes.UNIMPLEMENTED, text)
         try:
-            found = preview(picture, order, replace(kind, rehearsal=record))
+            found = preview(snapshot, order, replace(kind, rehearsal=record))
         except LanguageError as error:
             raise Failure(exit_codes.DATA_ERROR, str(error)) from None
         if not is_live:
-            note = f"The change will be written to {picture.reading.name}. No running cluster is affected."
+            note = f"The change will be written to {snapshot.reading.name}. No running cluster is affected."
             found = replace(found, notes=(*found.notes, note))
-        shown = Shown(found, self._signer.sign(user, found, int(time.time()), version_of(picture)))
+        shown = Shown(found, self._signer.sign(user, found, int(time.time()), version_of(snapshot)))
         return DryRunResult(shown, tuple(writes) if is_live else ())
 
     def skip_preview(self, order: Order, user: str) -> Shown:
@@ -181,14 +181,14 @@ class ActionQueue:
             return replace(shown, why="more" if more else "late")
         return ConfirmedAction(agreement, shown.preview)
 
-    def resolve_token(self, picture: Snapshot, expect: str, user: str) -> ConfirmedAction | Job | Shown:
+    def resolve_token(self, snapshot: Snapshot, expect: str, user: str) -> ConfirmedAction | Job | Shown:
         """Resolve a confirmation token to a confirmed action, its existing job, or a new preview to confirm.
 
         Raise Failure if the action cannot run.
         """
         agreement = self.verify_token(expect, user)
-        known = self.existing_job(agreement) or self.confirm_if_unchanged(agreement, version_of(picture))
-        return known or self.compare_with_preview(agreement, self.preview(picture, agreement.order, user))
+        known = self.existing_job(agreement) or self.confirm_if_unchanged(agreement, version_of(snapshot))
+        return known or self.compare_with_preview(agreement, self.preview(snapshot, agreement.order, user))
 
     def begin(self, agreed: ConfirmedAction, backend: Backend, asker: Requester | None = None) -> Job:
         """Start the job for a confirmed action, at most once. `asker` identifies the user in the audit log."""

@@ -67,32 +67,32 @@ def unsimulated_preview(order: Order, kind: ActionDefinition, cluster: str = "")
     )  # fmt: skip
 
 
-def name_of_cluster(picture: Snapshot) -> str:
+def name_of_cluster(snapshot: Snapshot) -> str:
     """Return the `cluster-name` property, or "" if it is not set."""
-    return cluster_options(picture.reading.document).values.get("cluster-name", "")
+    return cluster_options(snapshot.reading.document).values.get("cluster-name", "")
 
 
-def preview(picture: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
+def preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
     """Simulate an action and return its effects. Raise Failure or LanguageError if it cannot run."""
     with paused_gc():
-        return _preview(picture, order, kind)
+        return _preview(snapshot, order, kind)
 
 
-def _preview(picture: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
-    reading, notes, trial = picture.reading, list[str](), MemoryBackend(picture.reading.document)
-    if order.action in FENCING_ACTIONS and not picture.may_fence(order.name):
+def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
+    reading, notes, trial = snapshot.reading, list[str](), MemoryBackend(snapshot.reading.document)
+    if order.action in FENCING_ACTIONS and not snapshot.may_fence(order.name):
         text = f"your ACL does not allow fencing requests for {order.name}: they need write access to its status"
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
     simulate_action(kind, trial, order, notes.append)
-    if order.action == "node.fence" and picture.is_whole and order.name in out_of_reach(reading.document):
+    if order.action == "node.fence" and snapshot.is_whole and order.name in out_of_reach(reading.document):
         notes.append(f"No fence device is configured for {order.name}, so fencing is expected to fail.")
-    known = replace(unsimulated_preview(order, kind, name_of_cluster(picture)), is_unseen=False)
+    known = replace(unsimulated_preview(order, kind, name_of_cluster(snapshot)), is_unseen=False)
     known = replace(known, is_partial=reading.part is not None)
     if order.action == "node.switch-on":
-        notes += [f"{each.text[:1].upper()}{each.text[1:]}." for each in picture.findings if each.node == order.name]
+        notes += [f"{each.text[:1].upper()}{each.text[1:]}." for each in snapshot.findings if each.node == order.name]
     if kind.leads_nowhere:
         return replace(known, notes=tuple(notes))
-    again = _restart_steps(picture, trial) if kind.ends_itself else []
+    again = _restart_steps(snapshot, trial) if kind.ends_itself else []
     if kind.ends_itself and not again:
         notes.append("The stopped resources will then be started again.")
     if order.action == "resource.move" and reading.live is not None:
@@ -102,12 +102,12 @@ def _preview(picture: Snapshot, order: Order, kind: ActionDefinition) -> Preview
     after = Snapshot(replace(reading, document=trial.document, state=None))
     # Stopping or moving a fence device's resource does not interrupt a service.
     devices = {device.id for device in fencing_devices(reading.document)}
-    before, later = frozenset(picture.supposed_steps), frozenset(after.supposed_steps)
+    before, later = frozenset(snapshot.supposed_steps), frozenset(after.supposed_steps)
     new = [step for step in after.supposed_steps if step not in before]
     interrupting = {step for step in new if step.interrupts and step.subject not in devices}
     changed = {step.subject for step in new}
-    gone = [step for step in picture.supposed_steps if step not in later and step.subject not in changed]
-    if names := [] if known.damage or reading.live is None else _removed_while_running(picture, after):
+    gone = [step for step in snapshot.supposed_steps if step not in later and step.subject not in changed]
+    if names := [] if known.damage or reading.live is None else _removed_while_running(snapshot, after):
         fate = predict_removal(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
         known = replace(known, damage=fate, confirm=names[0])
     return replace(
@@ -117,18 +117,18 @@ def _preview(picture: Snapshot, order: Order, kind: ActionDefinition) -> Preview
         promised=tuple(dict.fromkeys(step.subject.partition(":")[0] for step in (*new, *again) if step.brings_up)),
         no_longer=tuple(step.text for step in gone if not step.blocked),
         notes=tuple(notes),
-        changes=tuple(_changes(picture.copy, after.copy)),
+        changes=tuple(_changes(snapshot.copy, after.copy)),
     )
 
 
-def _restart_steps(picture: Snapshot, stopping: MemoryBackend) -> list[PlannedStep]:
+def _restart_steps(snapshot: Snapshot, stopping: MemoryBackend) -> list[PlannedStep]:
     """Return the steps of the start phase of a restart, which may place resources on other nodes."""
-    if not picture.is_whole:
+    if not snapshot.is_whole:
         return []
     stopped = StatusCopy(stopping.name, stopping.read())
     stopped.run_transition()
-    document = Document.from_bytes(stopped.combined_with(picture.copy.base))
-    return Snapshot(replace(picture.reading, document=document, state=None)).supposed_steps
+    document = Document.from_bytes(stopped.combined_with(snapshot.copy.base))
+    return Snapshot(replace(snapshot.reading, document=document, state=None)).supposed_steps
 
 
 def _removed_while_running(now: Snapshot, then: Snapshot) -> list[str]:

@@ -80,14 +80,14 @@ def transition_details(archive: NodeArchive, name: str, memory: FileCache) -> De
     place = archive.inputs.index(file)
     older = archive.inputs[place + 1] if place + 1 < len(archive.inputs) else None
     newer = archive.inputs[place - 1] if place else None
-    picture = snapshot_of(archive, file, memory)
-    own, (summary, status) = _id(archive, file), (picture.summary, picture.brief_status)
+    snapshot = snapshot_of(archive, file, memory)
+    own, (summary, status) = _id(archive, file), (snapshot.summary, snapshot.brief_status)
     around = TimelineFilter(file.changed_at - _AROUND_S, file.changed_at + _AROUND_S, ("transition",))
     told = next((one for one in node_timeline(archive, around, memory).happenings if one.transition == own), None)
     return Decision(
         id=own,
         node=archive.node,
-        at=picture.at,
+        at=snapshot.at,
         plans=[
             *(Planned(f"fence {node.name}" + (f" ({node.reason})" if node.reason else "")) for node in summary.nodes),
             *(Planned(plan(change), change.resource) for change in summary.resources),

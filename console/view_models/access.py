@@ -152,9 +152,9 @@ Groups = Mapping[str, tuple[str, ...]]
 """The group names of each user."""
 
 
-def acl_users(picture: Snapshot) -> list[str]:
+def acl_users(snapshot: Snapshot) -> list[str]:
     """Return the users who have an ACL."""
-    section = picture.reading.document.section("acls")
+    section = snapshot.reading.document.section("acls")
     return [] if section is None else [target.get("id") or "" for target in section.iterchildren("acl_target")]
 
 
@@ -166,9 +166,9 @@ def members() -> list[str]:
         return []
 
 
-def access_screen(picture: Snapshot, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
+def access_screen(snapshot: Snapshot, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
     """Build the Access page for the users whom the viewer may see. `groups` must cover all of them."""
-    document = picture.reading.document
+    document = snapshot.reading.document
     named = {person.name: _authentication_methods(person) for person in register.people}
     if register.whole:
         for name in groups:
@@ -187,13 +187,13 @@ def access_screen(picture: Snapshot, register: AccessRegister, asker: str, group
     )
 
 
-def rights(picture: Snapshot, everybody: AccessScreen, name: str) -> UserRights:
+def rights(snapshot: Snapshot, everybody: AccessScreen, name: str) -> UserRights:
     """Return a user's permissions. Raise Failure if the user is unknown or hidden from the viewer."""
     user = next((each for each in everybody.users if each.name == name), None)
     if user is None:
         raise Failure(exit_codes.NO_SUCH, f"user '{name}' does not exist or is not visible to you")
     subject = Subject(name, user.groups)
-    return UserRights(user, [] if user.role == UNKNOWN else permitted_tasks(picture.reading.document, subject))
+    return UserRights(user, [] if user.role == UNKNOWN else permitted_tasks(snapshot.reading.document, subject))
 
 
 def _user(document: Document, subject: Subject, ways: list[str]) -> ClusterUser:

@@ -22,15 +22,15 @@ class Choice(Struct, frozen=True):
     order: Order
 
 
-def choices(picture: Snapshot, orders: Iterator[Order]) -> list[Choice]:
+def choices(snapshot: Snapshot, orders: Iterator[Order]) -> list[Choice]:
     """Return buttons for the actions that are available to the viewer."""
-    return [Choice(_label(each), each) for each in orders if is_possible(picture, each)]
+    return [Choice(_label(each), each) for each in orders if is_possible(snapshot, each)]
 
 
-def is_possible(picture: Snapshot, order: Order) -> bool:
+def is_possible(snapshot: Snapshot, order: Order) -> bool:
     """Return whether the viewer can request an action, as far as is known without attempting it."""
-    has_cluster = picture.reading.live is not None or not needs_cluster(KINDS[order.action])
-    return has_cluster and not picture.read_only and offers(picture, order)
+    has_cluster = snapshot.reading.live is not None or not needs_cluster(KINDS[order.action])
+    return has_cluster and not snapshot.read_only and offers(snapshot, order)
 
 
 def _label(order: Order) -> str:
@@ -39,9 +39,9 @@ def _label(order: Order) -> str:
     return title_of(order, kind) if order.action.startswith("ticket.") else kind.words
 
 
-def for_resource(picture: Snapshot, view: ResourceView, *, has_failed: bool) -> Iterator[Order]:
+def for_resource(snapshot: Snapshot, view: ResourceView, *, has_failed: bool) -> Iterator[Order]:
     """Yield the actions for a resource, most useful first. Internal and orphaned resources have none."""
-    if picture.copy.find(view.id) is None or view.internal:
+    if snapshot.copy.find(view.id) is None or view.internal:
         return
     if has_failed:
         yield Order("resource.cleanup", view.id)
@@ -49,16 +49,16 @@ def for_resource(picture: Snapshot, view: ResourceView, *, has_failed: bool) -> 
     runs = bool(view.running_on())
     if runs and not view.disabled:
         yield Order("resource.restart", view.id)
-    if view.kind in ("primitive", "group") and runs and len(picture.brief_status.nodes) > 1:
+    if view.kind in ("primitive", "group") and runs and len(snapshot.brief_status.nodes) > 1:
         yield Order("resource.move", view.id)
-    if any(each.resource == view.id for each in leftovers(picture.copy)):
+    if any(each.resource == view.id for each in leftovers(snapshot.copy)):
         yield Order("resource.clear", view.id)
     if view.kind == "clone" and any(each.promotable for each in view.primitives()) and not view.disabled:
         is_off = view.configured_target_role.lower() in ("unpromoted", "slave")
         yield Order("resource.promote" if is_off else "resource.demote", view.id)
-    if runs and len(picture.brief_status.nodes) > 1:
+    if runs and len(snapshot.brief_status.nodes) > 1:
         yield Order("resource.ban", view.id)
-    if view.maintenance and not picture.brief_status.summary.maintenance_mode:
+    if view.maintenance and not snapshot.brief_status.summary.maintenance_mode:
         yield Order("resource.ready", view.id)
     elif not view.maintenance:
         yield Order("resource.unmanage" if view.managed else "resource.manage", view.id)
@@ -66,14 +66,14 @@ def for_resource(picture: Snapshot, view: ResourceView, *, has_failed: bool) -> 
     yield Order("resource.delete", view.id)
 
 
-def row_buttons(picture: Snapshot, view: ResourceView) -> list[Choice]:
+def row_buttons(snapshot: Snapshot, view: ResourceView) -> list[Choice]:
     """Return the buttons that appear next to a resource in a list."""
     if view.internal or view.orphaned or view.not_run or view.kind == "replica":
         return []
     runs = bool(view.running_on()) and not view.disabled
-    moves = runs and view.kind in ("primitive", "group") and len(picture.brief_status.nodes) > 1
+    moves = runs and view.kind in ("primitive", "group") and len(snapshot.brief_status.nodes) > 1
     wanted = {"start": view.disabled, "stop": not view.disabled, "restart": runs, "move": moves}
-    return choices(picture, (Order(f"resource.{verb}", view.id) for verb, is_so in wanted.items() if is_so))
+    return choices(snapshot, (Order(f"resource.{verb}", view.id) for verb, is_so in wanted.items() if is_so))
 
 
 def for_node(view: NodeView, *, has_device: bool = False) -> Iterator[Order]:
@@ -88,13 +88,13 @@ def for_node(view: NodeView, *, has_device: bool = False) -> Iterator[Order]:
         yield Order("node.fence", view.name)
 
 
-def for_cluster(picture: Snapshot) -> Iterator[Order]:
+def for_cluster(snapshot: Snapshot) -> Iterator[Order]:
     """Yield the maintenance, stop-all and ticket actions that apply to the cluster."""
-    summary = picture.brief_status.summary
+    summary = snapshot.brief_status.summary
     yield Order("cluster.ready" if summary.maintenance_mode else "cluster.maintenance")
     yield Order("cluster.start-all" if summary.stop_all else "cluster.stop-all")
-    states = {ticket.id: ticket for ticket in picture.brief_status.tickets}
-    for name in dict.fromkeys([*states, *tickets(picture.copy.cib)]):
+    states = {ticket.id: ticket for ticket in snapshot.brief_status.tickets}
+    for name in dict.fromkeys([*states, *tickets(snapshot.copy.cib)]):
         ticket = states.get(name)
         if ticket is None or not ticket.granted:
             yield Order("ticket.grant", name)

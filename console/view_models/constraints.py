@@ -36,9 +36,9 @@ class Constraints(Struct, frozen=True):
     total: int
 
 
-def constraints(picture: Snapshot, text: str = "") -> Constraints:
+def constraints(snapshot: Snapshot, text: str = "") -> Constraints:
     """Return the constraints whose ID, type, node or resources contain `text`. Raises Failure."""
-    copy = picture.copy
+    copy = snapshot.copy
     fitting = [
         each
         for each in constraints_of(copy.root)

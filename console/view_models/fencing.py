@@ -114,21 +114,21 @@ def _counted(attempts: Iterable[Attempt]) -> list[tuple[Attempt, int]]:
     return [(group[0], len(group)) for group in groups]
 
 
-def fencing(picture: Snapshot) -> Fencing:
+def fencing(snapshot: Snapshot) -> Fencing:
     """Build the content of the Fencing page. Raises Failure."""
-    status, document = picture.brief_status, picture.reading.document
+    status, document = snapshot.brief_status, snapshot.reading.document
     configured = devices_of(document, concurrent=True)
     known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
     reaches = [_reach(node, configured) for node in status.nodes if node.kind != "guest"]
     by_node = {reach.node: tuple(dict.fromkeys(name for level in reach.levels for name in level)) for reach in reaches}
-    counts = failures_by_resource(picture.status)
+    counts = failures_by_resource(snapshot.status)
     views: dict[str, ResourceView] = {}
-    for view in picture.status.resources:
+    for view in snapshot.status.resources:
         views |= {each.id: each for each in view.primitives()}
-    test = [Order("cluster.fence-test")] if known and picture.reading.live is not None else []
+    test = [Order("cluster.fence-test")] if known and snapshot.reading.live is not None else []
     return Fencing(
         enabled=status.summary.fencing_enabled,
-        lost=[_lost(picture, node, by_node.get(node.name, ())) for node in status.nodes if node.unclean],
+        lost=[_lost(snapshot, node, by_node.get(node.name, ())) for node in status.nodes if node.unclean],
         nodes=reaches,
         devices=[
             DeviceRow(row_of(views[each.id], counts), tuple(dict.fromkeys(static_names(each))))
@@ -137,31 +137,31 @@ def fencing(picture: Snapshot) -> Fencing:
         ],
         by_watchdog=bool(cluster_options(document).watchdog_timeout_ms),
         history=[_attempt(record) for record in status.fencing[:HISTORY_MAX]],
-        choices=choices(picture, iter(test)),
-        findings=problems_of(picture, "fencing"),
+        choices=choices(snapshot, iter(test)),
+        findings=problems_of(snapshot, "fencing"),
     )
 
 
-def _lost(picture: Snapshot, node: NodeView, reached_by: tuple[str, ...]) -> Lost:
-    status = picture.brief_status
+def _lost(snapshot: Snapshot, node: NodeView, reached_by: tuple[str, ...]) -> Lost:
+    status = snapshot.brief_status
     orders = [Order("node.fence", node.name)]
     if not node.online:
         orders.insert(0, Order("node.confirm-off", node.name))
-    live = picture.reading.live is not None and node.kind != "guest"
+    live = snapshot.reading.live is not None and node.kind != "guest"
     return Lost(
         node.name,
         node.state,
         node.online,
-        tuple(_waiting(picture, node.name)),
+        tuple(_waiting(snapshot, node.name)),
         tuple(_attempt(record) for record in _since_last_success(status, node.name)),
         reached_by,
-        choices(picture, iter(orders if live else [])),
+        choices(snapshot, iter(orders if live else [])),
     )
 
 
-def _waiting(picture: Snapshot, node: str) -> Iterator[str]:
+def _waiting(snapshot: Snapshot, node: str) -> Iterator[str]:
     """Yield the failovers that are waiting for a node to be fenced."""
-    for change in picture.summary.resources:
+    for change in snapshot.summary.resources:
         if change.origin == node and change.destination not in (None, node):
             yield f"{change.resource} starts on {change.destination}"
 

@@ -65,26 +65,26 @@ class Health(Struct, frozen=True):
 
 
 @lru_cache(maxsize=1)  # Every page header needs the result.
-def health(picture: Snapshot) -> Health:
+def health(snapshot: Snapshot) -> Health:
     """Return the health summary and findings of the cluster. Raises Failure."""
-    status = picture.brief_status
+    status = snapshot.brief_status
     names = {each.id for view in status.resources for each in (view, *view.primitives())}
     names |= {each.name for each in status.services} | {each.name for each in status.nodes}
     waiting = {name for each in status.services if each.awaited for name in names_of(each)}
     waiting |= {node.name for node in status.nodes if node.unclean}
-    troubles = [_trouble(picture, finding, names, waiting) for finding in picture.findings]
+    troubles = [_trouble(snapshot, finding, names, waiting) for finding in snapshot.findings]
     # Within a level, findings that the user can act on come first.
     troubles.sort(key=lambda each: (LEVELS.index(each.level), bool(each.resources) and not each.ways))
-    sentence = _sentence(troubles, status) or _without_problems(troubles, picture)
+    sentence = _sentence(troubles, status) or _without_problems(troubles, snapshot)
     level = troubles[0].level if troubles else WELL
     return Health(
-        sentence, level, troubles, status.summary.state, _tone(troubles, status), check_results(picture.findings)
+        sentence, level, troubles, status.summary.state, _tone(troubles, status), check_results(snapshot.findings)
     )
 
 
-def _without_problems(troubles: list[Trouble], picture: Snapshot) -> str:
-    if not picture.is_whole:
-        return "No problems are visible to you" if picture.reading.part is not None else "All services are running"
+def _without_problems(troubles: list[Trouble], snapshot: Snapshot) -> str:
+    if not snapshot.is_whole:
+        return "No problems are visible to you" if snapshot.reading.part is not None else "All services are running"
     return INCOMPLETE if any(each.level == UNSEEN for each in troubles) else HEALTHY
 
 
@@ -118,16 +118,16 @@ def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
     return ""
 
 
-def _trouble(picture: Snapshot, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
+def _trouble(snapshot: Snapshot, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
     """Convert a finding for display.
 
     `names` holds all resource and node names, and `waiting` those that are blocked by fencing.
     """
-    ways = [remedy_view(picture, finding.remedy)] if finding.remedy is not None else []
+    ways = [remedy_view(snapshot, finding.remedy)] if finding.remedy is not None else []
     ways = [each for each in ways if each.resource not in finding.resources]  # These already have links.
     if not ways and finding.level == WRONG and finding.resources and not finding.is_mending:
-        ways = [remedy_view(picture, each) for each in picture.remedies(finding.resources[0])[:_WAYS_MAX]]
-    failed = [one.last_change or 0 for one in picture.brief_status.failures if one.resource in finding.resources[:1]]
+        ways = [remedy_view(snapshot, each) for each in snapshot.remedies(finding.resources[0])[:_WAYS_MAX]]
+    failed = [one.last_change or 0 for one in snapshot.brief_status.failures if one.resource in finding.resources[:1]]
     is_about_state = finding.check in ("nodes", "resources", "failures")
     return Trouble(
         level=finding.level,
@@ -147,6 +147,6 @@ def _trouble(picture: Snapshot, finding: Finding, names: set[str], waiting: set[
     )
 
 
-def problems_of(picture: Snapshot, check: str) -> list[Trouble]:
+def problems_of(snapshot: Snapshot, check: str) -> list[Trouble]:
     """Return the findings of one check that did not pass. Raises Failure."""
-    return [each for each in health(picture).findings if each.check == check and each.level != WELL]
+    return [each for each in health(snapshot).findings if each.check == check and each.level != WELL]

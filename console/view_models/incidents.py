@@ -89,11 +89,11 @@ class Record(Struct, frozen=True):
     """The nodes that could not be queried, each with the reason."""
 
 
-def last_incidents(picture: Snapshot) -> list[IncidentView]:
+def last_incidents(snapshot: Snapshot) -> list[IncidentView]:
     """Return the most recent incidents, newest first."""
     return (
-        [incident_view(each, picture.at * 1000) for each in picture.contact.incidents]
-        if picture.contact is not None
+        [incident_view(each, snapshot.at * 1000) for each in snapshot.contact.incidents]
+        if snapshot.contact is not None
         else []
     )
 

@@ -32,10 +32,10 @@ _KINDS = {"cluster": "member"}
 """The node types that have a different name in Pacemaker."""
 
 
-def metrics(picture: Snapshot, disks: Disks | None = None) -> str:
+def metrics(snapshot: Snapshot, disks: Disks | None = None) -> str:
     """Render all metrics. Raises Failure."""
-    status, document = picture.status, picture.reading.document
-    contact, drbd = picture.contact, _drbd_resources(disks)
+    status, document = snapshot.status, snapshot.reading.document
+    contact, drbd = snapshot.contact, _drbd_resources(disks)
     lines = [
         *_family("corosync_quorate", "Whether the cluster is quorate", [_flag(status.summary.coordinator.quorate)]),
         *_family("pacemaker_nodes", "Node status; one sample for each state", _nodes(status)),
@@ -46,8 +46,8 @@ def metrics(picture: Snapshot, disks: Disks | None = None) -> str:
         *_family("pacemaker_location_constraints", "Scores of location constraints", _locations(document)),
         *_family("pacemaker_node_attributes", "Attributes of the nodes", _attributes(status)),
         *_family("scrape_success", "Whether the collector succeeded", _answering(contact, disks, drbd)),
-        *_services(picture.brief_status),
-        *_health(picture),
+        *_services(snapshot.brief_status),
+        *_health(snapshot),
     ]
     if contact is not None and contact.messaging is not None and not contact.is_lost:
         lines += _messaging(contact.messaging, {node.name: node.id for node in status.nodes})
@@ -56,7 +56,7 @@ def metrics(picture: Snapshot, disks: Disks | None = None) -> str:
     if disks is not None and disks.drbd is not None:
         lines += _drbd(drbd or [], disks.split_brains)
     if written := parsedate(document.root.get("cib-last-written", "")):
-        at = datetime(*written[:6], tzinfo=picture.reading.zone).timestamp()
+        at = datetime(*written[:6], tzinfo=snapshot.reading.zone).timestamp()
         text = "Time of the last configuration change"
         lines += _family("pacemaker_config_last_change", text, [({}, str(int(at)))], "counter")
     if contact is not None:
@@ -201,8 +201,8 @@ def _services(status: ClusterStatus) -> Iterator[str]:
     yield from _family("state", text, (({"part": part}, number) for part, number in parts), prefix="pacekeeper_")
 
 
-def _health(picture: Snapshot) -> Iterator[str]:
-    findings = [] if picture.contact is not None and picture.contact.is_lost else picture.findings
+def _health(snapshot: Snapshot) -> Iterator[str]:
+    findings = [] if snapshot.contact is not None and snapshot.contact.is_lost else snapshot.findings
     checks = check_results(findings)
     results = (
         ({"check": each.name, "result": result}, str(int(result == each.result)))

@@ -76,39 +76,39 @@ class NodeDetails(Struct, frozen=True):
     utilization: list[Capacity] = []
 
 
-def nodes(picture: Snapshot) -> list[Node]:
+def nodes(snapshot: Snapshot) -> list[Node]:
     """Return all nodes in configuration order. Raises Failure."""
-    return [_node(picture.brief_status, view) for view in picture.brief_status.nodes]
+    return [_node(snapshot.brief_status, view) for view in snapshot.brief_status.nodes]
 
 
-def node_details(picture: Snapshot, name: str) -> NodeDetails:
+def node_details(snapshot: Snapshot, name: str) -> NodeDetails:
     """Return the details of a node. Raise Failure if it does not exist."""
-    status = picture.listing
+    status = snapshot.listing
     view = next((each for each in status.nodes if each.name == name), None)
     if view is None:
         near = did_you_mean(name, [each.name for each in status.nodes])
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
     counts = failures_by_resource(status)
-    ways = fencing_device_sets(devices_of(picture.reading.document, concurrent=True), name)
+    ways = fencing_device_sets(devices_of(snapshot.reading.document, concurrent=True), name)
     fenced_by = list(dict.fromkeys(device for way in ways for device in way))
     return NodeDetails(
         _node(status, view),
-        [finding for finding in health(picture).findings if finding.node == name and not finding.resources],
+        [finding for finding in health(snapshot).findings if finding.node == name and not finding.resources],
         [row_of(each, counts) for each in view.running if not each.internal],
         [Attribute(each.name, shown(each.name, each.value), each.expected) for each in view.attributes],
         fenced_by,
         status.summary.fencing_enabled,
-        choices(picture, for_node(view, has_device=bool(fenced_by))),
-        _daemons(picture, view),
-        [Capacity(kind, *amounts) for kind, amounts in picture.utilization(name).items()],
+        choices(snapshot, for_node(view, has_device=bool(fenced_by))),
+        _daemons(snapshot, view),
+        [Capacity(kind, *amounts) for kind, amounts in snapshot.utilization(name).items()],
     )
 
 
-def _daemons(picture: Snapshot, view: NodeView) -> list[tuple[str, str]]:
-    contact = picture.contact
+def _daemons(snapshot: Snapshot, view: NodeView) -> list[tuple[str, str]]:
+    contact = snapshot.contact
     if contact is not None and contact.node == view.name and contact.messaging is not None and not contact.is_lost:
         return [("heartbeat", contact.messaging.state), *contact.messaging.processes]
-    states = picture.reading.document.root.iterfind("status/node_state")
+    states = snapshot.reading.document.root.iterfind("status/node_state")
     state = next((each for each in states if each.get("id") == view.id), None)
     if state is None or view.kind != "cluster":
         return []

@@ -53,34 +53,34 @@ class Overview(Struct, frozen=True):
     """The reason why the viewer cannot apply drafts, if any."""
 
 
-def overview(picture: Snapshot) -> Overview:
+def overview(snapshot: Snapshot) -> Overview:
     """Return the cluster summary. Raises Failure."""
-    status = picture.brief_status
-    found = health(picture)
-    name = cluster_options(picture.reading.document).values.get("cluster-name", "")
+    status = snapshot.brief_status
+    found = health(snapshot)
+    name = cluster_options(snapshot.reading.document).values.get("cluster-name", "")
     dc = status.summary.coordinator
     voters = [node for node in status.nodes if node.kind == "cluster"]
     members = [node.name for node in voters if node.online]
-    if not status.nodes and picture.reading.cluster is not None:
-        members = list(picture.reading.cluster.members)  # An ACL hides the nodes section.
+    if not status.nodes and snapshot.reading.cluster is not None:
+        members = list(snapshot.reading.cluster.members)  # An ACL hides the nodes section.
     return Overview(
         name=name,
         sentence=found.sentence,
         level=found.level,
-        answering=picture.reading.name,
-        at=picture.at,
+        answering=snapshot.reading.name,
+        at=snapshot.at,
         members=members,
         missing=[node.name for node in voters if not node.online],
         nodes=len(voters) or len(members),
         quorate=dc.quorate,
         coordinator=dc.name,
         version="" if dc.version == UNKNOWN else dc.version,
-        working=describe_pending(status, picture.at),
-        writable=not picture.read_only,
-        read_only=picture.read_only,
-        choices=choices(picture, for_cluster(picture)),
+        working=describe_pending(status, snapshot.at),
+        writable=not snapshot.read_only,
+        read_only=snapshot.read_only,
+        choices=choices(snapshot, for_cluster(snapshot)),
         urgent=[each.text for each in found.findings if each.level == WRONG and not each.is_mending],
         tone=found.tone,
-        is_part=picture.reading.part is not None,
-        not_configured=why_not_configured(picture),
+        is_part=snapshot.reading.part is not None,
+        not_configured=why_not_configured(snapshot),
     )

@@ -28,9 +28,9 @@ class Patching(Struct, frozen=True):
     """The resources running on the node."""
 
 
-def patching(picture: Snapshot, name: str) -> Patching:
+def patching(snapshot: Snapshot, name: str) -> Patching:
     """Return the patching progress of a node. Raise Failure if it does not exist."""
-    nodes = [node for node in picture.brief_status.nodes if node.kind == "cluster"]
+    nodes = [node for node in snapshot.brief_status.nodes if node.kind == "cluster"]
     view = next((each for each in nodes if each.name == name), None)
     if view is None:
         near = did_you_mean(name, [each.name for each in nodes])

@@ -42,20 +42,20 @@ class OperatorSnapshot(AclSnapshot):
     """A snapshot as presented to a user with the `operate` role."""
 
 
-def offers(picture: Snapshot, order: Order) -> bool:
+def offers(snapshot: Snapshot, order: Order) -> bool:
     """Return whether the viewer's ACL allows an action, as far as is known without attempting it."""
-    if isinstance(picture, OperatorSnapshot):
+    if isinstance(snapshot, OperatorSnapshot):
         return order.action in OPERATING
     if order.action in FENCING_ACTIONS:
-        return picture.may_fence(order.name)
-    part = picture.reading.part
+        return snapshot.may_fence(order.name)
+    part = snapshot.reading.part
     if part is None:
         return True
     place = _WRITTEN.get(order.action) or _WRITTEN.get(order.action.partition(".")[0])
     return set(part.writes).issuperset([place] if place else order.names)
 
 
-def why_not_configured(picture: Snapshot) -> str:
+def why_not_configured(snapshot: Snapshot) -> str:
     """Return the reason why the viewer cannot apply drafts, or "" if none is known."""
-    is_operated = isinstance(picture, OperatorSnapshot)
-    return picture.read_only or ("your operator role does not allow configuration changes" * is_operated)
+    is_operated = isinstance(snapshot, OperatorSnapshot)
+    return snapshot.read_only or ("your operator role does not allow configuration changes" * is_operated)

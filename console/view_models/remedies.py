@@ -33,12 +33,12 @@ class Way(Struct, frozen=True):
     """How following the advice can damage data or interrupt a service."""
 
 
-def remedy_view(picture: Snapshot, remedy: Remedy) -> Way:
+def remedy_view(snapshot: Snapshot, remedy: Remedy) -> Way:
     """Convert a remedy for display, with an action if the viewer can run it from the console."""
     if remedy.action in _EXPLAINING and remedy.arguments:
         return Way(resource=remedy.arguments[0])
     order = None if remedy.on else action_for_remedy(remedy)
-    if order is not None and not is_possible(picture, order):
+    if order is not None and not is_possible(snapshot, order):
         order = None
     instruction, place = remedy.instruction or remedy.text, f"on {remedy.on}" if remedy.on else ""
     return Way(

@@ -77,35 +77,35 @@ class ResourceDetails(Struct, frozen=True):
     error_output: list[ErrorOutput] = []
 
 
-def resource_details(picture: Snapshot, name: str) -> ResourceDetails:
+def resource_details(snapshot: Snapshot, name: str) -> ResourceDetails:
     """Return the details of a resource or instance. Raise Failure if it does not exist."""
-    status = picture.listing
+    status = snapshot.listing
     found = find_views(status.resources, name)
     if not found:
         known = sorted({each for view in status.resources for each in _names(view)})
         raise Failure(exit_codes.NO_SUCH, f"there is no resource '{name}'{did_you_mean(name, known)}")
     view, counts = found[0], failures_by_resource(status)
-    explanation = picture.explanation(view.full_id if len(found) == 1 else name)
+    explanation = snapshot.explanation(view.full_id if len(found) == 1 else name)
     primitives = {each.id for each in view.primitives()}
-    ways = [remedy_view(picture, each) for part in explanation.parts for each in remedies_for(part)]
+    ways = [remedy_view(snapshot, each) for part in explanation.parts for each in remedies_for(part)]
     if view.running_on():
-        ways += [remedy_view(picture, count.remedy) for one in sorted(primitives) for count in counts.get(one, [])]
-    done = picture.operations_of(primitives)
-    if not picture.is_whole:
+        ways += [remedy_view(snapshot, count.remedy) for one in sorted(primitives) for count in counts.get(one, [])]
+    done = snapshot.operations_of(primitives)
+    if not snapshot.is_whole:
         ways = []
-    own, row = _configured(picture, view.id), row_of(view, counts)
+    own, row = _configured(snapshot, view.id), row_of(view, counts)
     return ResourceDetails(
         resource=row,
-        why=text_lines(explanation)[0] if picture.is_whole else _NOT_KNOWN,
+        why=text_lines(explanation)[0] if snapshot.is_whole else _NOT_KNOWN,
         ways=tuple(dict.fromkeys(ways)),
         members=[row_of(each, counts) for each in (view.children if len(found) == 1 else found)],
-        parts=_parts(explanation) if picture.is_whole else [],
+        parts=_parts(explanation) if snapshot.is_whole else [],
         events=[event for one in sorted(primitives) for event in events(done, one)],
         constraints=text_of(
-            picture.copy, [each for each in constraints_of(picture.copy.root) if _names_any(each, own)]
+            snapshot.copy, [each for each in constraints_of(snapshot.copy.root) if _names_any(each, own)]
         ),
-        text=text_of(picture.copy, own[:1]),
-        choices=choices(picture, for_resource(picture, view, has_failed=bool(row.failures))),
+        text=text_of(snapshot.copy, own[:1]),
+        choices=choices(snapshot, for_resource(snapshot, view, has_failed=bool(row.failures))),
         error_output=[
             ErrorOutput(each.resource, each.node, each.task, each.error_lines)
             for each in status.failures
@@ -118,9 +118,9 @@ def _names(view: ResourceView) -> list[str]:
     return [view.id, *(name for child in view.children for name in _names(child))]
 
 
-def _configured(picture: Snapshot, name: str) -> list[Element]:
+def _configured(snapshot: Snapshot, name: str) -> list[Element]:
     """Return the XML element of a resource, followed by its enclosing group and clone."""
-    element = picture.copy.find(name)
+    element = snapshot.copy.find(name)
     found = []
     while element is not None and element.tag in RESOURCES:
         found.append(element)

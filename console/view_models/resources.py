@@ -80,12 +80,12 @@ class ResourceFilter(Struct, frozen=True):
     """The sort key: name, state or node. Empty selects configuration order."""
 
 
-def filter_resources(picture: Snapshot, choice: ResourceFilter) -> Chosen:
+def filter_resources(snapshot: Snapshot, choice: ResourceFilter) -> Chosen:
     """Return one page of the resources that match a filter. Raises Failure."""
-    members = picture.listing.tags.get(choice.tag, ())
+    members = snapshot.listing.tags.get(choice.tag, ())
     alike = [
         row
-        for row in _sorted(rows(picture.listing), choice.sort)
+        for row in _sorted(rows(snapshot.listing), choice.sort)
         if _matches(row, choice) and (not choice.tag or row.id in members)
     ]
     levels = Counter(row.level for row in alike)
@@ -123,9 +123,9 @@ class Listed(Struct, frozen=True):
     """The members of a collapsed group, which have no rows of their own."""
 
 
-def listed_rows(picture: Snapshot, shown: list[Row], *, folds: bool) -> list[Listed]:
+def listed_rows(snapshot: Snapshot, shown: list[Row], *, folds: bool) -> list[Listed]:
     """Add buttons to rows. With `folds`, collapse each healthy or disabled group into one row."""
-    views = {view.full_id: view for view in picture.listing.resources}
+    views = {view.full_id: view for view in snapshot.listing.resources}
     found: list[Listed] = []
     for place, row in enumerate(shown):
         if row.depth and found and found[-1].members:
@@ -136,7 +136,7 @@ def listed_rows(picture: Snapshot, shown: list[Row], *, folds: bool) -> list[Lis
         is_quiet = row.level in (WELL, OFF) and all(
             (each.level, each.nodes, each.notes) == (row.level, row.nodes, ()) for each in members
         )
-        found.append(Listed(row, row_buttons(picture, view) if view is not None else [], members if is_quiet else []))
+        found.append(Listed(row, row_buttons(snapshot, view) if view is not None else [], members if is_quiet else []))
     return found
 
 

@@ -49,22 +49,22 @@ class Chips(Struct, frozen=True):
     """The level, label and count for each state of the remaining services."""
 
 
-def chips(picture: Snapshot) -> Chips:
+def chips(snapshot: Snapshot) -> Chips:
     """Return a badge for each service.
 
     Above CHIPS_MAX services, only unhealthy ones get a badge, most severe first. Raises Failure.
     """
-    every = shown = picture.brief_status.services
+    every = shown = snapshot.brief_status.services
     if len(every) > CHIPS_MAX:
         notable = (each for each in every if each.state not in ("runs", "off"))
         shown = sorted(notable, key=lambda each: list(_APPEARANCE).index(each.state))[:CHIPS_MAX]
     others = Counter(each.state for each in every) - Counter(each.state for each in shown)
-    views = {view.id: view for view in picture.brief_status.resources}
+    views = {view.id: view for view in snapshot.brief_status.resources}
 
     def chip(service: Service) -> Chip:
         nodes, view = service.nodes or service.targets, views.get(service.name)
         is_settled = service.is_served or service.state == "off"
-        offered = row_buttons(picture, view) if view is not None and is_settled else []
+        offered = row_buttons(snapshot, view) if view is not None and is_settled else []
         deeds = [each for each in offered if len(shown) <= WITH_ALL_ACTIONS_MAX or each.order.action == "resource.move"]
         return Chip(
             service.name, *_APPEARANCE[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds

@@ -63,7 +63,7 @@ class AccessRoutes:
     # --- pages
 
     async def _show(self, request: Request) -> Response:
-        return await self._page(request, "access.html", lambda picture, found: {"who": found})
+        return await self._page(request, "access.html", lambda snapshot, found: {"who": found})
 
     async def _user(self, request: Request) -> Response:
         """Show a user's permissions and the roles that can be assigned."""
@@ -71,17 +71,17 @@ class AccessRoutes:
         return await self._page(
             request,
             "access_user.html",
-            lambda picture, found: {"who": found, "it": rights(picture, found, name)},
+            lambda snapshot, found: {"who": found, "it": rights(snapshot, found, name)},
         )
 
     async def _ask(self, request: Request) -> Response:
         """Show the confirmation page for revoking a session or token."""
         ending = _ending(dict(request.query_params))
-        return await self._page(request, "access_end.html", lambda picture, found: {"who": found, "ending": ending})
+        return await self._page(request, "access_end.html", lambda snapshot, found: {"who": found, "ending": ending})
 
     async def _end(self, request: Request) -> Response:
         ended = await _end_now(request, _ending(await form_of(request)))
-        return await self._page(request, "access_end.html", lambda picture, found: {"who": found, "ended": ended})
+        return await self._page(request, "access_end.html", lambda snapshot, found: {"who": found, "ended": ended})
 
     async def _page(
         self, request: Request, template: str, values: Callable[[Snapshot, AccessScreen], dict[str, object]]
@@ -89,11 +89,11 @@ class AccessRoutes:
         register, groups, user = *await self._known(request), context_of(request).user
 
         def make() -> str:
-            picture = context_of(request).watcher.snapshot()
-            found = access_screen(picture, register, user, groups)
+            snapshot = context_of(request).watcher.snapshot()
+            found = access_screen(snapshot, register, user, groups)
             given: dict[str, object] = {"ending": None, "ended": None, "place": PLACE}
             given["visitor"] = context_of(request)
-            return render(template, **(self._head(picture, request) | given | values(picture, found)))
+            return render(template, **(self._head(snapshot, request) | given | values(snapshot, found)))
 
         return HTMLResponse(await self._engine.run(make))
 
@@ -109,11 +109,11 @@ class AccessRoutes:
     # --- API
 
     async def _get_json(self, request: Request) -> Response:
-        return await self._data(request, lambda picture, found: found)
+        return await self._data(request, lambda snapshot, found: found)
 
     async def _get_user_json(self, request: Request) -> Response:
         name = request.path_params["name"]
-        return await self._data(request, lambda picture, found: rights(picture, found, name))
+        return await self._data(request, lambda snapshot, found: rights(snapshot, found, name))
 
     async def _end_for_program(self, request: Request) -> Response:
         try:
@@ -126,8 +126,8 @@ class AccessRoutes:
         register, groups, user = *await self._known(request), context_of(request).user
 
         def make() -> bytes:
-            picture = context_of(request).watcher.snapshot()
-            return msgspec.json.encode(answer(picture, access_screen(picture, register, user, groups)))
+            snapshot = context_of(request).watcher.snapshot()
+            return msgspec.json.encode(answer(snapshot, access_screen(snapshot, register, user, groups)))
 
         return Response(await self._engine.run(make), media_type="application/json")
 

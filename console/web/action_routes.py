@@ -108,10 +108,10 @@ class ActionRoutes:
 
     def _select_resources(self, request: Request, order: Order) -> Response:
         """Show the page for selecting the resources of a bulk action."""
-        picture = context_of(request).watcher.snapshot()
-        rows = [(each, for_resource(picture, each, has_failed=False)) for each in picture.brief_status.resources]
+        snapshot = context_of(request).watcher.snapshot()
+        rows = [(each, for_resource(snapshot, each, has_failed=False)) for each in snapshot.brief_status.resources]
         fitting = [row_of(view, {}) for view, orders in rows if _is_among(order.action, orders)]
-        return self._page(request, picture, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
+        return self._page(request, snapshot, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
 
     def _without_waiting(self, order: Order, visitor: RequestContext, why: str) -> Response:
         """Show the page that allows skipping a slow preview. It does not use the page thread, which may be busy."""
@@ -141,20 +141,20 @@ class ActionRoutes:
         def make() -> Response:
             visitor = context_of(request)
             job = self._order_queue.job(request.path_params["name"], visitor.user)
-            picture = visitor.watcher.snapshot()
+            snapshot = visitor.watcher.snapshot()
             again = job.state == WORKING
-            return self._page(request, picture, "job.html", job=job, is_taking_back=_is_taking_back(job), again=again)
+            return self._page(request, snapshot, "job.html", job=job, is_taking_back=_is_taking_back(job), again=again)
 
         return await self._engine.run(make)
 
     def _page(
-        self, request: Request, picture: Snapshot, template: str, status: int = 200, **values: object
+        self, request: Request, snapshot: Snapshot, template: str, status: int = 200, **values: object
     ) -> HTMLResponse:
-        return HTMLResponse(render(template, place="/act", **self._head(picture, request), **values), status)
+        return HTMLResponse(render(template, place="/act", **self._head(snapshot, request), **values), status)
 
-    def _refused(self, request: Request, picture: Snapshot, error: Failure) -> Response:
+    def _refused(self, request: Request, snapshot: Snapshot, error: Failure) -> Response:
         """Show why an action was rejected."""
-        return self._page(request, picture, "refused.html", _STATUS.get(error.rc, 422), error=error)
+        return self._page(request, snapshot, "refused.html", _STATUS.get(error.rc, 422), error=error)
 
     # --- API
 
@@ -192,14 +192,16 @@ async def _json_response(request: Request, work: Awaitable[Job | Shown]) -> Resp
     return Response(msgspec.json.encode(found), status, media_type="application/json")
 
 
-def _node_alternatives(picture: Snapshot, order: Order) -> list[Order]:
+def _node_alternatives(snapshot: Snapshot, order: Order) -> list[Order]:
     """Return variants of a move or ban for the other eligible nodes."""
     if order.action not in _WHERE:
         return []
-    there = {node.name for view in find_views(picture.brief_status.resources, order.name) for node in view.running_on()}
+    there = {
+        node.name for view in find_views(snapshot.brief_status.resources, order.name) for node in view.running_on()
+    }
     left_out = {order.node, *there} if order.action == "resource.move" else {order.node}
-    usable = (node for node in picture.brief_status.nodes if node.online and not node.standby)
-    left_out.update(bundle_nodes(picture.reading.document))
+    usable = (node for node in snapshot.brief_status.nodes if node.online and not node.standby)
+    left_out.update(bundle_nodes(snapshot.reading.document))
     return [Order(order.action, order.name, node.name) for node in usable if node.name not in left_out]
 
 
@@ -249,11 +251,11 @@ class FencingRoutes:
         visitor = context_of(request)
 
         def make() -> str:
-            picture = visitor.watcher.snapshot()
-            found = fencing(picture)
+            snapshot = visitor.watcher.snapshot()
+            found = fencing(snapshot)
             shown = {lost.name: self._power_off_confirmation(lost, visitor) for lost in found.lost}
             login_is_old = any(one is not None and needs_login(visitor, one) for one in shown.values())
-            head = self._head(picture, request)
+            head = self._head(snapshot, request)
             return render("fencing.html", place=PLACE, **head, fencing=found, shown=shown, login_is_old=login_is_old)
 
         return HTMLResponse(await self._engine.run(make))

@@ -66,8 +66,8 @@ class Help:
 
     async def _show(self, request: Request) -> Response:
         def make() -> str:
-            picture = context_of(request).watcher.snapshot()
-            return render("help.html", place="/help", **self._head(picture, request))
+            snapshot = context_of(request).watcher.snapshot()
+            return render("help.html", place="/help", **self._head(snapshot, request))
 
         return HTMLResponse(await self._engine.run(make))
 
@@ -99,21 +99,23 @@ def application(engine: PageThread, memory: int | None = None) -> Starlette:
             earlier = await past.causing_versions(request) if address == "/" else {}
 
             def make() -> str:
-                picture = _snapshot_for(address, request)
-                return render(template, place=address, **_head(picture, request), **answer(picture, request), **earlier)
+                snapshot = _snapshot_for(address, request)
+                return render(
+                    template, place=address, **_head(snapshot, request), **answer(snapshot, request), **earlier
+                )
 
             return HTMLResponse(await engine.run(make))
 
         return Route(address, show)
 
     def data(address: str, answer: Answer) -> Route:
-        async def tell(request: Request) -> Response:
+        async def respond(request: Request) -> Response:
             def make() -> bytes:
                 return msgspec.json.encode(answer(_snapshot_for(address, request), request))
 
             return Response(await engine.run(make), media_type="application/json")
 
-        return Route(f"{_API}{address}", tell)
+        return Route(f"{_API}{address}", respond)
 
     async def figures(request: Request) -> Response:
         visitor = context_of(request)
@@ -166,12 +168,12 @@ def _snapshot_for(address: str, request: Request) -> Snapshot:
     return watcher.overview() if address in _AT_A_GLANCE else watcher.snapshot()
 
 
-def _head(picture: Snapshot, request: Request) -> dict[str, object]:
+def _head(snapshot: Snapshot, request: Request) -> dict[str, object]:
     """Return the template values for the header and footer of every page."""
-    found, contact = overview(picture), picture.contact
+    found, contact = overview(snapshot), snapshot.contact
     return {
         "overview": found,
-        "zone": picture.reading.zone,
+        "zone": snapshot.reading.zone,
         "now": int(time.time()),
         "contact": contact,
         "others": [name for name in (*found.members, *found.missing) if contact and name != contact.node],
@@ -183,28 +185,28 @@ def _head(picture: Snapshot, request: Request) -> dict[str, object]:
     }
 
 
-def _status_page(picture: Snapshot, request: Request) -> dict[str, object]:
+def _status_page(snapshot: Snapshot, request: Request) -> dict[str, object]:
     return {
-        "health": health(picture),
-        "plans": [step.text for step in picture.supposed_steps if not step.blocked] if picture.is_whole else [],
-        "nodes": nodes(picture),
-        "services": chips(picture),
-        "incidents": last_incidents(picture),
-        "events": events(picture.brief_status, limit=NEWEST) if picture.contact is None else [],
-        "is_empty": picture.is_whole and not picture.brief_status.services,
+        "health": health(snapshot),
+        "plans": [step.text for step in snapshot.supposed_steps if not step.blocked] if snapshot.is_whole else [],
+        "nodes": nodes(snapshot),
+        "services": chips(snapshot),
+        "incidents": last_incidents(snapshot),
+        "events": events(snapshot.brief_status, limit=NEWEST) if snapshot.contact is None else [],
+        "is_empty": snapshot.is_whole and not snapshot.brief_status.services,
     }
 
 
-def _resources(picture: Snapshot, request: Request) -> dict[str, object]:
+def _resources(snapshot: Snapshot, request: Request) -> dict[str, object]:
     choice = _choice(request)
-    named = [node.name for node in picture.listing.nodes if choice.text and choice.text.lower() in node.name.lower()]
-    found = filter_resources(picture, choice)
+    named = [node.name for node in snapshot.listing.nodes if choice.text and choice.text.lower() in node.name.lower()]
+    found = filter_resources(snapshot, choice)
     return {
         "choice": choice,
         "chosen": found,
-        "rows": listed_rows(picture, found.resources, folds=not (choice.text or choice.state or choice.tag)),
-        "nodes": [node.name for node in picture.listing.nodes],
-        "tags": sorted(picture.listing.tags),
+        "rows": listed_rows(snapshot, found.resources, folds=not (choice.text or choice.state or choice.tag)),
+        "nodes": [node.name for node in snapshot.listing.nodes],
+        "tags": sorted(snapshot.listing.tags),
         "named": named,
     }
 
@@ -213,9 +215,9 @@ def _graph(snapshot: Snapshot, request: Request) -> dict[str, object]:
     return {"graph": resource_graph(snapshot, _text(request)), "text": _text(request), "lay_out": lay_out}
 
 
-def _explanation(picture: Snapshot, request: Request) -> dict[str, object]:
+def _explanation(snapshot: Snapshot, request: Request) -> dict[str, object]:
     """Explain a resource's placement, optionally for the node in the query string."""
-    found = picture.explanation(_name(request), request.query_params.get("node", ""))
+    found = snapshot.explanation(_name(request), request.query_params.get("node", ""))
     return {"explanation": found, "lines": text_lines(found)}
 
 

@@ -51,19 +51,19 @@ class HistoryScope(Struct, frozen=True):
 def history_scope(visitor: RequestContext) -> HistoryScope:
     """Return the history sources for a request. Call this in the page thread. Raises Failure."""
     try:
-        picture = visitor.watcher.overview()
-        glance = picture.brief_status
+        snapshot = visitor.watcher.overview()
+        glance = snapshot.brief_status
     except Failure:
         if visitor.sight is None:
             raise
         # The cluster has not run since the console started, but the local history is still readable.
         return HistoryScope(visitor.sight.follower.contact.node, None, (), (), time.time(), process_zone())
-    source, contact = picture.reading.source, picture.contact
+    source, contact = snapshot.reading.source, snapshot.contact
     nodes = [node for node in glance.nodes if node.kind == "cluster"]
     return HistoryScope(
         contact.node if contact is not None else "", source, tuple(node.name for node in nodes),
-        tuple(node.name for node in nodes if node.online), float(picture.at) if source is not None else time.time(),
-        picture.reading.zone,
+        tuple(node.name for node in nodes if node.online), float(snapshot.at) if source is not None else time.time(),
+        snapshot.reading.zone,
     )  # fmt: skip
 
 

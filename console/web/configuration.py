@@ -46,13 +46,13 @@ class Configuration:
 
     async def _all(self, request: Request) -> Response:
         """Return the active configuration as JSON, crm syntax or XML."""
-        return await self._room.run(request, lambda picture: negotiated_response(request, picture.copy, None))
+        return await self._room.run(request, lambda snapshot: negotiated_response(request, snapshot.copy, None))
 
     async def _one(self, request: Request) -> Response:
         """Return one object of the active configuration."""
 
-        def make(picture: Snapshot) -> Response:
-            return negotiated_response(request, picture.copy, object_of(picture.copy, request.path_params["name"]))
+        def make(snapshot: Snapshot) -> Response:
+            return negotiated_response(request, snapshot.copy, object_of(snapshot.copy, request.path_params["name"]))
 
         return await self._room.run(request, make)
 
@@ -63,7 +63,7 @@ class Configuration:
     async def _agent(self, request: Request) -> Response:
         """Return an agent's metadata."""
         agent = agent_named(request.path_params["name"])
-        await self._room.preload_agents(request, lambda picture: [agent])
+        await self._room.preload_agents(request, lambda snapshot: [agent])
         metadata = self._room.agents.lookup(agent)
         if metadata is None:
             raise Failure(exit_codes.NO_SUCH, f"no metadata is available for the agent '{request.path_params['name']}'")

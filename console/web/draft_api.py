@@ -83,17 +83,17 @@ class DraftApi:
 
     async def _all(self, request: Request) -> Response:
         """List the user's drafts."""
-        mine = await self._room.run(request, lambda picture: self._room.drafts.for_user(context_of(request).user))
+        mine = await self._room.run(request, lambda snapshot: self._room.drafts.for_user(context_of(request).user))
         return _json({"drafts": [{"id": each.name, "names": each.stage.names, "used": each.used} for each in mine]})
 
     async def _begin(self, request: Request) -> Response:
         """Create a draft from the crm syntax in the request body."""
         text, user = await _text(request), context_of(request).user
 
-        def make(picture: Snapshot) -> str:
-            draft = Draft(user, picture.copy.base)
+        def make(snapshot: Snapshot) -> str:
+            draft = Draft(user, snapshot.copy.base)
             if text.strip():
-                draft.change(picture.copy.base, "text edit", lambda copy: add_lines(copy, text))
+                draft.change(snapshot.copy.base, "text edit", lambda copy: add_lines(copy, text))
             self._room.drafts.keep(draft)
             return draft.name
 
@@ -106,19 +106,19 @@ class DraftApi:
     async def _get(self, request: Request) -> Response:
         """Return a draft with its changes, problems and conflicts."""
         await self._room.preload_draft_agents(request)
-        return _json(await self._room.run(request, lambda picture: self._room.view_model(request, picture)))
+        return _json(await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot)))
 
     async def _drop(self, request: Request) -> Response:
         """Discard a draft."""
         name, user = request.path_params["draft"], context_of(request).user
-        await self._room.run(request, lambda picture: self._room.drafts.drop(name, user))
+        await self._room.run(request, lambda snapshot: self._room.drafts.drop(name, user))
         return Response(status_code=204)
 
     async def _object(self, request: Request) -> Response:
         """Return an object in a draft as JSON, crm syntax or XML."""
 
-        def make(picture: Snapshot) -> Response:
-            copy = self._room.view(request, picture)[1].copy
+        def make(snapshot: Snapshot) -> Response:
+            copy = self._room.view(request, snapshot)[1].copy
             return negotiated_response(request, copy, object_of(copy, request.path_params["name"]))
 
         return await self._room.run(request, make)
@@ -151,25 +151,25 @@ class DraftApi:
         return await self._change(request, "text edit", lambda copy: add_lines(copy, text))
 
     async def _change(self, request: Request, said: str, work: Callable[[WorkingCopy], None]) -> Response:
-        await self._room.run(request, lambda picture: self._room.draft(request).change(picture.copy.base, said, work))
+        await self._room.run(request, lambda snapshot: self._room.draft(request).change(snapshot.copy.base, said, work))
         return await self._get(request)
 
     async def _undo(self, request: Request) -> Response:
         """Undo the last edit of a draft."""
-        await self._room.run(request, lambda picture: self._room.draft(request).undo())
+        await self._room.run(request, lambda snapshot: self._room.draft(request).undo())
         return await self._get(request)
 
     async def _redo(self, request: Request) -> Response:
         """Redo the last undone edit of a draft."""
-        await self._room.run(request, lambda picture: self._room.draft(request).redo())
+        await self._room.run(request, lambda snapshot: self._room.draft(request).redo())
         return await self._get(request)
 
     async def _decide(self, request: Request) -> Response:
         """Resolve a conflict by keeping the cluster's or the draft's version."""
         told = _decoded(await _text(request), Resolution)
 
-        def work(picture: Snapshot) -> None:
-            self._room.draft(request).decide(picture.copy.base, told.name, told.whose)
+        def work(snapshot: Snapshot) -> None:
+            self._room.draft(request).decide(snapshot.copy.base, told.name, told.whose)
 
         await self._room.run(request, work)
         return await self._get(request)
@@ -177,13 +177,15 @@ class DraftApi:
     async def _changes(self, request: Request) -> Response:
         """Return the differences between a draft and the active configuration."""
         await self._room.preload_draft_agents(request)
-        told = await self._room.run(request, lambda picture: self._room.view_model(request, picture))
+        told = await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot))
         return _json({"contradictions": told.contradictions, "objects": told.objects})
 
     async def _problems(self, request: Request) -> Response:
         """Return a draft's validation problems, errors first."""
         await self._room.preload_draft_agents(request)
-        return _json({"problems": await self._room.run(request, lambda picture: self._room.problems(request, picture))})
+        return _json(
+            {"problems": await self._room.run(request, lambda snapshot: self._room.problems(request, snapshot))}
+        )
 
     async def _effects(self, request: Request) -> Response:
         """Return a draft's preview and the `expect` token that confirms it."""
@@ -204,10 +206,10 @@ class DraftApi:
             return _json(known)
         await self._room.preload_draft_agents(request)
 
-        def check(picture: Snapshot) -> None:
-            if wanted not in ("*", etag(picture.copy)):
-                raise HTTPException(412, f"The configuration version is now {etag(picture.copy)}, not {wanted}")
-            errors = [each for each in self._room.problems(request, picture) if each.severity == "error"]
+        def check(snapshot: Snapshot) -> None:
+            if wanted not in ("*", etag(snapshot.copy)):
+                raise HTTPException(412, f"The configuration version is now {etag(snapshot.copy)}, not {wanted}")
+            errors = [each for each in self._room.problems(request, snapshot) if each.severity == "error"]
             if errors and not told.force:
                 text = "the draft has validation errors: correct them, or set 'force' to apply it anyway"
                 raise Failure(exit_codes.DATA_ERROR, text, tuple(f"{each.object}: {each.text}" for each in errors))

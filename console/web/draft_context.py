@@ -75,29 +75,29 @@ class DraftContext:
 
     async def preload_draft_agents(self, request: Request) -> None:
         """Preload the metadata of all agents in the requested draft."""
-        await self.preload_agents(request, lambda picture: agents_in(self.view(request, picture)[1]))
+        await self.preload_agents(request, lambda snapshot: agents_in(self.view(request, snapshot)[1]))
 
     def draft(self, request: Request) -> Draft:
         """Return the draft named in the URL. Raises Failure."""
         return self.drafts.find(request.path_params["draft"], context_of(request).user)
 
-    def view(self, request: Request, picture: Snapshot) -> tuple[Draft, DraftedConfiguration]:
+    def view(self, request: Request, snapshot: Snapshot) -> tuple[Draft, DraftedConfiguration]:
         """Return the requested draft and the result of merging it into the active configuration."""
         draft = self.draft(request)
-        return draft, draft.view(picture.copy.base)
+        return draft, draft.view(snapshot.copy.base)
 
-    def view_model(self, request: Request, picture: Snapshot) -> DraftView:
+    def view_model(self, request: Request, snapshot: Snapshot) -> DraftView:
         """Return the view model of the requested draft."""
-        draft, view = self.view(request, picture)
-        return build_draft_view(draft, view, self.problems(request, picture), self.drafts.others(draft.user))
+        draft, view = self.view(request, snapshot)
+        return build_draft_view(draft, view, self.problems(request, snapshot), self.drafts.others(draft.user))
 
-    def problems(self, request: Request, picture: Snapshot) -> list[DraftProblem]:
+    def problems(self, request: Request, snapshot: Snapshot) -> list[DraftProblem]:
         """Return the validation problems of the requested draft, errors first."""
-        draft, view = self.view(request, picture)
+        draft, view = self.view(request, snapshot)
         looked_at = view, self.agents.since
         known = self._checked.get(draft)
         if known is None or known[0] != looked_at:
-            found = problems_of(view, self.agents, live=picture.reading.live is not None)
+            found = problems_of(view, self.agents, live=snapshot.reading.live is not None)
             known = self._checked[draft] = looked_at, found
         return known[1]
 
@@ -106,11 +106,11 @@ class DraftContext:
 
         Raise Failure if the draft cannot be applied.
         """
-        order = await self.run(request, lambda picture: self._order(request, picture))
+        order = await self.run(request, lambda snapshot: self._order(request, snapshot))
         return await self.agreeing.preview(context_of(request), order, within_s)
 
-    def _order(self, request: Request, picture: Snapshot) -> Order:
-        draft, view = self.view(request, picture)
+    def _order(self, request: Request, snapshot: Snapshot) -> Order:
+        draft, view = self.view(request, snapshot)
         if view.clashes:
             names = ", ".join(clash.name for clash in view.clashes)
             raise Failure(exit_codes.TRY_AGAIN, f"another user has also changed {names}: resolve the conflict first")
@@ -119,10 +119,10 @@ class DraftContext:
         return apply_request(draft)
 
     def page(
-        self, request: Request, picture: Snapshot, template: str, status: int = 200, **values: object
+        self, request: Request, snapshot: Snapshot, template: str, status: int = 200, **values: object
     ) -> HTMLResponse:
         """Render a page in the Configuration section."""
-        return HTMLResponse(render(template, place=PLACE, **self.head(picture, request), **values), status)
+        return HTMLResponse(render(template, place=PLACE, **self.head(snapshot, request), **values), status)
 
 
 def reasons(error: Failure | LanguageError) -> list[str]:

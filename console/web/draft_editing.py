@@ -48,24 +48,24 @@ class EditorRoutes:
         given = dict(request.query_params)
         subject = _subject(given)
         if subject.kind == "primitive" and not subject.agent:
-            return await self._room.run(request, lambda picture: self._agents(request, picture))
+            return await self._room.run(request, lambda snapshot: self._agents(request, snapshot))
         await self._preload_agent(request, subject)
         view = given.get("view", "form")
-        return await self._room.run(request, lambda picture: self._page(request, picture, subject, view, {}, []))
+        return await self._room.run(request, lambda snapshot: self._page(request, snapshot, subject, view, {}, []))
 
-    def _agents(self, request: Request, picture: Snapshot) -> Response:
+    def _agents(self, request: Request, snapshot: Snapshot) -> Response:
         """Show the page for choosing a new resource's agent."""
         text = request.query_params.get("text", "").strip()
         names = [name for name in all_agents() if text.lower() in name.lower()]
         usual = [name for name in _USUAL if name in names]
         values = {"agents": names, "usual": usual, "text": text, "address": path_of(request)}
-        return self._room.page(request, picture, "draftagents.html", 200, **values)
+        return self._room.page(request, snapshot, "draftagents.html", 200, **values)
 
     async def _preload_agent(self, request: Request, subject: EditTarget) -> None:
-        def wanted(picture: Snapshot) -> Iterable[AgentSpec]:
+        def wanted(snapshot: Snapshot) -> Iterable[AgentSpec]:
             if subject.agent:
                 return [agent_named(subject.agent)]
-            copy = self._copy(request, picture)
+            copy = self._copy(request, snapshot)
             found = copy.find(subject.object) if subject.object else None
             agent = (
                 agent_of(copy, open_object(copy, subject, self._room.agents.lookup).thing)
@@ -79,16 +79,22 @@ class EditorRoutes:
     def _draft(self, request: Request) -> Draft | None:
         return self._room.draft(request) if "draft" in request.path_params else None
 
-    def _copy(self, request: Request, picture: Snapshot) -> WorkingCopy:
+    def _copy(self, request: Request, snapshot: Snapshot) -> WorkingCopy:
         """Return the draft's configuration, or the active one if there is no draft yet."""
         draft = self._draft(request)
-        return picture.copy if draft is None else draft.view(picture.copy.base).copy
+        return snapshot.copy if draft is None else draft.view(snapshot.copy.base).copy
 
     def _page(
-        self, request: Request, picture: Snapshot, subject: EditTarget, view: str, given: dict[str, str], why: list[str]
+        self,
+        request: Request,
+        snapshot: Snapshot,
+        subject: EditTarget,
+        view: str,
+        given: dict[str, str],
+        why: list[str],
     ) -> Response:
         """Render the editor, preserving submitted values even if they are invalid."""
-        copy, draft = self._copy(request, picture), self._draft(request)
+        copy, draft = self._copy(request, snapshot), self._draft(request)
         there = open_object(copy, subject, self._room.agents.lookup)
         parts = form(copy, there, self._room.agents.lookup)
         views = VIEWS[not parts : len(VIEWS) if there.element is not None else -1]
@@ -97,7 +103,7 @@ class EditorRoutes:
         wrong = fill_and_validate(parts, given) if is_typed else 0
         text = given["text"] if is_typed and "text" in given else _text(copy, there, view)
         return self._room.page(
-            request, picture, "draftedit.html", 422 if why or wrong else 200, subject=subject, view=view, views=views,
+            request, snapshot, "draftedit.html", 422 if why or wrong else 200, subject=subject, view=view, views=views,
             parts=parts, name=there.name, kind=there.kind or subject.kind, text=text, why=why, wrong=wrong,
             draft=draft.name if draft else "",
             once=given.get("once") or secrets.token_hex(8), resources=copy.names(*RESOURCES),
@@ -111,16 +117,16 @@ class EditorRoutes:
         subject, view = _subject(given), given.get("view", "form")
         await self._preload_agent(request, subject)
 
-        def make(picture: Snapshot) -> Response:
-            user, once, now = context_of(request).user, given.get("once", "")[:64], picture.copy.base
+        def make(snapshot: Snapshot) -> Response:
+            user, once, now = context_of(request).user, given.get("once", "")[:64], snapshot.copy.base
             if (done := self._room.drafts.sent(once, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
-            copy, known = self._copy(request, picture), self._room.agents.lookup
+            copy, known = self._copy(request, snapshot), self._room.agents.lookup
             there = open_object(copy, subject, known)
             parts = form(copy, there, known)
             typed = as_stored(parts, given)
             if view == "form" and "anyway" not in given and fill_and_validate(parts, typed):
-                return self._page(request, picture, subject, view, typed, [])
+                return self._page(request, snapshot, subject, view, typed, [])
             draft = self._draft(request) or Draft(user, now)
             before, name = draft.stage, there.name or given.get("id", "").strip()
             try:
@@ -132,7 +138,7 @@ class EditorRoutes:
                     if "draft" not in request.path_params:
                         self._room.drafts.keep(draft)
             except (Failure, LanguageError) as error:
-                return self._page(request, picture, subject, view, given, reasons(error))
+                return self._page(request, snapshot, subject, view, given, reasons(error))
             if then := given.get("then"):
                 is_kept = draft.stage is not before or "draft" in request.path_params
                 again = {"object": name} if there.element is not None or is_kept else _asked(subject)
@@ -140,7 +146,7 @@ class EditorRoutes:
                     f"{PLACE}/{f'{draft.name}/edit' if is_kept else 'new'}?{urlencode({**again, 'view': then})}", 303
                 )
             if draft.stage is before and "draft" not in request.path_params:
-                return self._page(request, picture, subject, view, given, ["Nothing was changed."])
+                return self._page(request, snapshot, subject, view, given, ["Nothing was changed."])
             return RedirectResponse(f"{PLACE}/{draft.name}", 303)
 
         return await self._room.run(request, make)

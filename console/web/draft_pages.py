@@ -53,9 +53,9 @@ class DraftPages:
         """Show the user's drafts and the objects that can be edited."""
         text = request.query_params.get("text", "").strip()
 
-        def make(picture: Snapshot) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             draft = self._room.draft(request) if "draft" in request.path_params else None
-            copy = picture.copy if draft is None else draft.view(picture.copy.base).copy
+            copy = snapshot.copy if draft is None else draft.view(snapshot.copy.base).copy
             found = [each for each in select(copy, []) if text.lower() in object_id(each).lower()]
             objects: dict[str, list[str]] = {}
             for element in sorted(found[:LISTED_MAX], key=lambda each: each.tag == "node"):
@@ -67,7 +67,7 @@ class DraftPages:
                     "names": each.stage.names,
                     "used": each.used,
                     "applied": each.is_applied,
-                    "clashes": place < COMPARED_MAX and len(each.view(picture.copy.base).clashes),
+                    "clashes": place < COMPARED_MAX and len(each.view(snapshot.copy.base).clashes),
                 }
                 for place, each in enumerate(
                     self._room.drafts.for_user(context_of(request).user) if draft is None else ()
@@ -75,7 +75,7 @@ class DraftPages:
             ]
             return self._room.page(
                 request,
-                picture,
+                snapshot,
                 "drafts.html",
                 drafts=drafts,
                 objects=objects,
@@ -98,14 +98,14 @@ class DraftPages:
             if error.rc != exit_codes.NO_SUCH:
                 raise
         return await self._room.run(
-            request, lambda picture: self._room.page(request, picture, "draftgone.html", 404, name=name)
+            request, lambda snapshot: self._room.page(request, snapshot, "draftgone.html", 404, name=name)
         )
 
     async def _shown(self, request: Request, refused: Failure | LanguageError | None = None) -> Response:
         """Render a draft with its preview. `refused` is an error from the user's last request."""
         await self._room.preload_draft_agents(request)
         shown, why_not = None, list[str]()
-        told = await self._room.run(request, lambda picture: self._room.view_model(request, picture))
+        told = await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot))
         can_apply = bool(told.names and not told.contradictions)
         try:
             shown = await self._room.effects(request, PATIENCE_S) if can_apply else None
@@ -113,10 +113,10 @@ class DraftPages:
             why_not = reasons(error)
         is_waiting = can_apply and shown is None and not why_not
 
-        def make(picture: Snapshot) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             draft = self._room.draft(request)
             return self._room.page(
-                request, picture, "draft.html", status_of(refused) if refused is not None else 200, draft=told,
+                request, snapshot, "draft.html", status_of(refused) if refused is not None else 200, draft=told,
                 shown=shown, why_not=why_not, refused=reasons(refused) if refused is not None else [],
                 login_is_old=shown is not None and needs_login(context_of(request), shown),
                 order=apply_request(draft) if is_waiting else None, again=is_waiting,
@@ -129,10 +129,10 @@ class DraftPages:
         """Handle a button on a draft's page: undo, redo, resolve, revert, remove, discard or restore."""
         given = await form_of(request)
 
-        def work(picture: Snapshot) -> str:
+        def work(snapshot: Snapshot) -> str:
             if given.get("do") == "back":
                 self._room.drafts.restore(request.path_params["draft"], context_of(request).user)
-            draft, now, name = self._room.draft(request), picture.copy.base, given.get("name", "")
+            draft, now, name = self._room.draft(request), snapshot.copy.base, given.get("name", "")
             match given.get("do"):
                 case "back":
                     pass  # The draft was restored above.
@@ -159,7 +159,7 @@ class DraftPages:
             return await self._shown(request, error)
 
     async def _download(self, request: Request) -> Response:
-        def make(picture: Snapshot) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             draft = self._room.draft(request)
             headers = {"content-disposition": f'attachment; filename="draft-{draft.name}.crm"'}
             return Response(browser_backup(draft).lines, media_type="text/plain", headers=headers)
@@ -174,12 +174,12 @@ class DraftPages:
         except msgspec.MsgspecError as error:
             raise HTTPException(400, f"Invalid draft backup: {error}") from None
 
-        def make(picture: Snapshot) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             try:
-                draft = restore_draft(self._room.drafts, kept, context_of(request).user, picture.copy.base)
+                draft = restore_draft(self._room.drafts, kept, context_of(request).user, snapshot.copy.base)
             except (Failure, LanguageError) as error:
                 return self._room.page(
-                    request, picture, "draftlost.html", status_of(error), why=reasons(error), text=kept.lines
+                    request, snapshot, "draftlost.html", status_of(error), why=reasons(error), text=kept.lines
                 )
             return RedirectResponse(f"{PLACE}/{draft.name}", 303)
 

@@ -66,15 +66,15 @@ class DrillRoutes:
             found = None
 
         def make() -> str:
-            picture = visitor.watcher.snapshot()
-            nightly = EffectiveOptions(cluster_options(picture.reading.document).values).text("drill-time")
+            snapshot = visitor.watcher.snapshot()
+            nightly = EffectiveOptions(cluster_options(snapshot.reading.document).values).text("drill-time")
             values = {"found": found, "again": not is_fresh, "nightly": nightly}
             words = {
                 "cells": text.cells,
                 "service_cells": text.service_cells,
                 "alarming_columns": text.alarming_columns,
             }
-            return render("drill.html", place=what_if.PLACE, **self._head(picture, request), **values, **words)
+            return render("drill.html", place=what_if.PLACE, **self._head(snapshot, request), **values, **words)
 
         return HTMLResponse(await self._engine.run(make))
 

@@ -141,10 +141,10 @@ class HistoryQueries:
 
         def own(archive: NodeArchive) -> PastPlacement:
             file = input_of(archive, number)
-            picture = snapshot_of(archive, file, self._memory)
-            details = resource_details(picture, resource)
-            lines = text_lines(picture.explanation(resource, about))
-            return PastPlacement(f"{node}:{number}", picture.at, about, lines, details)
+            snapshot = snapshot_of(archive, file, self._memory)
+            details = resource_details(snapshot, resource)
+            lines = text_lines(snapshot.explanation(resource, about))
+            return PastPlacement(f"{node}:{number}", snapshot.at, about, lines, details)
 
         return await self._everywhere.ask_one(request, place, node, path, PastPlacement, own)
 
@@ -165,9 +165,9 @@ class HistoryQueries:
         visitor = context_of(request)
 
         def wanted() -> tuple[set[str], tuple[int, int]]:
-            picture = visitor.watcher.overview()
-            deeds = {each.deed for each in health(picture).findings if each.deed and picture.is_whole}
-            return deeds, number_of(picture.brief_status.summary.state)
+            snapshot = visitor.watcher.overview()
+            deeds = {each.deed for each in health(snapshot).findings if each.deed and snapshot.is_whole}
+            return deeds, number_of(snapshot.brief_status.summary.state)
 
         deeds, in_force = await self._engine.run(wanted)
         try:
@@ -230,8 +230,8 @@ def _document(request: Request) -> bytes:
 
 def _configuration(request: Request) -> tuple[bytes, bool]:
     """Return the active configuration and whether the user can change it."""
-    picture = context_of(request).watcher.snapshot()
-    return picture.reading.document.to_bytes_without_status(), not picture.read_only
+    snapshot = context_of(request).watcher.snapshot()
+    return snapshot.reading.document.to_bytes_without_status(), not snapshot.read_only
 
 
 def _decision_in(request: Request) -> tuple[str, str]:

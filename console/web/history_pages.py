@@ -88,8 +88,8 @@ class HistoryRoutes:
 
     async def _show(self, request: Request, template: str, values: Values) -> Response:
         def make() -> Response:
-            picture = context_of(request).watcher.snapshot()
-            return HTMLResponse(render(template, place=HISTORY, **{**self._head(picture, request), **values}))
+            snapshot = context_of(request).watcher.snapshot()
+            return HTMLResponse(render(template, place=HISTORY, **{**self._head(snapshot, request), **values}))
 
         return await self._engine.run(make)
 
@@ -189,8 +189,8 @@ def _local(at: float, place: HistoryScope) -> str:
     return datetime.fromtimestamp(int(at), place.zone).strftime("%Y-%m-%dT%H:%M:%S")
 
 
-def _operations(picture: Snapshot) -> object:
-    return events(picture.status, limit=_EVENTS_MAX)
+def _operations(snapshot: Snapshot) -> object:
+    return events(snapshot.status, limit=_EVENTS_MAX)
 
 
 async def _chosen(request: Request) -> Response:
@@ -206,14 +206,14 @@ def _part(name: str) -> str:
 
 
 def _data(address: str, answer: Asked) -> Route:
-    async def tell(request: Request) -> Response:
+    async def respond(request: Request) -> Response:
         try:
             found = await answer(request)
         except Failure as error:
             return _refusal(request, error)
         return Response(msgspec.json.encode(found), media_type="application/json")
 
-    return Route(f"{API}v1{address}", tell)
+    return Route(f"{API}v1{address}", respond)
 
 
 def _refusal(request: Request, error: Failure) -> Response:

@@ -76,10 +76,10 @@ class NodeAuthenticator:
         return replace(visitor, cookie=_session_cookie(found.token, VALID_S)) if found.token else visitor
 
     async def _enter(self, request: Request, word: str, token: str) -> LoggedIn | Refused:
-        looks_only = await self._looks_only(request, token, "root")
+        looks_only = await self._starts_read_only(request, token, "root")
         return await self._privileged.enter(word, address_of(request), looks_only=looks_only)
 
-    async def _looks_only(self, request: Request, token: str, user: str) -> bool:
+    async def _starts_read_only(self, request: Request, token: str, user: str) -> bool:
         """Return whether a new session starts read-only.
 
         A repeated login keeps its mode, and phones default to read-only.
@@ -101,7 +101,7 @@ class NodeAuthenticator:
         if user == "root" and ENTER in password:
             answer = await self._enter(request, password.strip().partition(ENTER)[2], token)
         else:
-            looks_only = await self._looks_only(request, token, user)
+            looks_only = await self._starts_read_only(request, token, user)
             answer = await self._privileged.log_in(user, password, address_of(request), looks_only=looks_only)
         return await self._answered(answer, _own_path(form.get("to", "/")), user)
 

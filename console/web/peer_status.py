@@ -82,9 +82,9 @@ class PeerStatusRoutes:
 
     async def _query_peers(self, visitor: RequestContext) -> Seen:
         def others() -> list[str]:
-            picture = visitor.watcher.snapshot()
-            own = picture.contact.node if picture.contact is not None else ""
-            return [each.name for each in picture.brief_status.nodes if each.kind == "cluster" and each.name != own]
+            snapshot = visitor.watcher.snapshot()
+            own = snapshot.contact.node if snapshot.contact is not None else ""
+            return [each.name for each in snapshot.brief_status.nodes if each.kind == "cluster" and each.name != own]
 
         names = await self._engine.run(others)
         answers = await asyncio.gather(*(_answer(visitor, name, "cluster", Overview) for name in names))

@@ -43,9 +43,9 @@ _RC = {
 """Maps the privileged process's refusal reasons to exit codes."""
 
 
-def cluster_nodes(picture: Snapshot) -> list[str]:
+def cluster_nodes(snapshot: Snapshot) -> list[str]:
     """Return the visible cluster nodes, which are the nodes that can run a console. Raises Failure."""
-    return [node.name for node in picture.brief_status.nodes if node.kind == "cluster"]
+    return [node.name for node in snapshot.brief_status.nodes if node.kind == "cluster"]
 
 
 class ActionConnection(FramedSocket):

@@ -64,8 +64,8 @@ class UserFeed:
 
     def _read(self) -> tuple[str, bytes]:
         try:
-            picture = self.watcher.overview()
-            found = overview(picture)
+            snapshot = self.watcher.overview()
+            found = overview(snapshot)
         except Failure:
             return "", b""
-        return (picture.contact.state if picture.contact is not None else "", msgspec.json.encode(found))
+        return (snapshot.contact.state if snapshot.contact is not None else "", msgspec.json.encode(found))

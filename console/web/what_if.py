@@ -84,9 +84,9 @@ class SimulatorRoutes:
 
     async def _page(self, request: Request, *, status: int = 200, **values: object) -> Response:
         def make() -> str:
-            picture = context_of(request).watcher.snapshot()
-            known = {**_choices(picture), **values}
-            return render("what-if.html", place=PLACE, **self._head(picture, request), **known)
+            snapshot = context_of(request).watcher.snapshot()
+            known = {**_choices(snapshot), **values}
+            return render("what-if.html", place=PLACE, **self._head(snapshot, request), **known)
 
         return HTMLResponse(await self._engine.run(make), status)
 
@@ -121,9 +121,9 @@ def _added(request: Request) -> list[Supposition]:
     return steps
 
 
-def _choices(picture: Snapshot) -> dict[str, object]:
+def _choices(snapshot: Snapshot) -> dict[str, object]:
     """Return the options for the simulator's forms."""
-    status = picture.brief_status
+    status = snapshot.brief_status
     return {
         "nodes": [node.name for node in status.nodes],
         "tickets": [ticket.id for ticket in status.tickets],

@@ -53,18 +53,18 @@ class WizardPages:
     async def _all(self, request: Request) -> Response:
         draft = request.query_params.get("draft", "")
 
-        def make(picture: Snapshot) -> Response:
-            copy = self._copy(request, picture, draft)
+        def make(snapshot: Snapshot) -> Response:
+            copy = self._copy(request, snapshot, draft)
             return self._room.page(
-                request, picture, "wizards.html", steps=first_steps(copy), wizards=all_wizards(), draft=draft
+                request, snapshot, "wizards.html", steps=first_steps(copy), wizards=all_wizards(), draft=draft
             )
 
         return await self._room.run(request, make)
 
-    def _copy(self, request: Request, picture: Snapshot, draft: str) -> WorkingCopy:
+    def _copy(self, request: Request, snapshot: Snapshot, draft: str) -> WorkingCopy:
         if not draft:
-            return picture.copy
-        return self._room.drafts.find(draft, context_of(request).user).view(picture.copy.base).copy
+            return snapshot.copy
+        return self._room.drafts.find(draft, context_of(request).user).view(snapshot.copy.base).copy
 
     async def _one(self, request: Request) -> Response:
         wizard = wizard_named(request.path_params["name"])
@@ -84,13 +84,13 @@ class WizardPages:
             found, installed = suggest_agents(), agent_types("stonith")
             return await self._room.run(
                 request,
-                lambda picture: self._room.page(
-                    request, picture, "wizardfencing.html", choices=found, installed=installed,
+                lambda snapshot: self._room.page(
+                    request, snapshot, "wizardfencing.html", choices=found, installed=installed,
                     draft=request.query_params.get("draft", ""),
                 ),
             )  # fmt: skip
         device = AgentSpec("stonith", "", agent)
-        await self._room.preload_agents(request, lambda picture: [device])
+        await self._room.preload_agents(request, lambda snapshot: [device])
         metadata = self._room.agents.lookup(device)
         if metadata is None:
             near = did_you_mean(agent, agent_types("stonith"))
@@ -118,11 +118,11 @@ class WizardPages:
         given = await form_of(request) if request.method == "POST" else {}
         name = given.get("draft") or request.query_params.get("draft", "")
 
-        def make(picture: Snapshot) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             user, why, once = context_of(request).user, list[str](), given.get("once", "")[:64]
             if (done := self._room.drafts.sent(once, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
-            now = picture.copy.base
+            now = snapshot.copy.base
             draft = self._room.drafts.find(name, user) if name else Draft(user, now)
             copy = draft.view(now).copy
             parts = form(copy, given)
@@ -137,7 +137,7 @@ class WizardPages:
                 except (Failure, LanguageError) as error:
                     why = reasons(error)
             return self._room.page(
-                request, picture, "wizard.html", 422 if given else 200, title=title, about=about, parts=parts, why=why,
+                request, snapshot, "wizard.html", 422 if given else 200, title=title, about=about, parts=parts, why=why,
                 wrong=is_wrong, once=once or secrets.token_hex(8), draft=name, nodes=copy.node_names(), before=before(),
             )  # fmt: skip
 

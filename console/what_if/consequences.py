@@ -55,23 +55,23 @@ class Supposed(Struct, frozen=True):
         return self.against[sum(each.is_missing for each in self.resources) :]
 
 
-def simulate_scenario(picture: Snapshot, steps: Sequence[Supposition], explain: str = "") -> Supposed:
+def simulate_scenario(snapshot: Snapshot, steps: Sequence[Supposition], explain: str = "") -> Supposed:
     """Simulate events, and optionally explain the placement of the resource `explain`.
 
     Raise Failure for invalid input.
     """
     if len(steps) > STEPS_MAX:
         raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be simulated, found {len(steps)}")
-    now, reading = picture.brief_status, picture.reading
+    now, reading = snapshot.brief_status, snapshot.reading
     copy = StatusCopy(reading.name, reading.document.to_bytes())
     for step in steps:
-        inject_event(copy, picture.copy, step)
+        inject_event(copy, snapshot.copy, step)
     deeds = _run_transitions(copy) if steps else []
     after = Snapshot(replace(reading, document=Document.from_bytes(copy.document), live=None, state=None))
     then = after.brief_status
     resources = tuple(_resources(now, then))
     missing = [each.name for each in resources if each.is_missing]
-    waits = _unfenced(picture, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
+    waits = _unfenced(snapshot, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
     disturbed = _disturbed(now, then, steps, missing)
     against = (
         *(f"{name} would be down" for name in missing),
@@ -147,11 +147,11 @@ def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposit
     ]  # fmt: skip
 
 
-def _unfenced(picture: Snapshot, lost: list[str]) -> list[str]:
+def _unfenced(snapshot: Snapshot, lost: list[str]) -> list[str]:
     """Return the lost nodes for which no fence device is configured."""
-    if not picture.brief_status.summary.fencing_enabled or picture.reading.part is not None:
+    if not snapshot.brief_status.summary.fencing_enabled or snapshot.reading.part is not None:
         return []  # An ACL may hide the devices.
-    unreached = out_of_reach(picture.reading.document)
+    unreached = out_of_reach(snapshot.reading.document)
     return [node for node in lost if node in unreached]
 
 

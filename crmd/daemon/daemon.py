@@ -55,9 +55,7 @@ from crmd.events import (
     ClientAsked,
     CloseLink,
     ControllerSettings,
-    DoErrand,
     Effect,
-    ErrandDone,
     Event,
     ExecutorConnected,
     ExecutorGone,
@@ -66,8 +64,10 @@ from crmd.events import (
     FromHeartbeat,
     HeartbeatGone,
     KeepInput,
+    NodeTaskDone,
     OpenLink,
     OverLink,
+    RunNodeTask,
     StateChanged,
     ToClient,
     ToExecutor,
@@ -335,9 +335,9 @@ class ControllerDaemon:
                 self._persistence.put(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():
                 self._validation.put(effect)
-            case DoErrand(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
-                self._pump.post(ErrandDone(effect.sender, effect.number, self._health.answer(wanted)))
-            case DoErrand():
+            case RunNodeTask(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
+                self._pump.post(NodeTaskDone(effect.sender, effect.number, self._health.answer(wanted)))
+            case RunNodeTask():
                 self._node_tasks.begin(effect)
             case OpenLink() | OverLink() | CloseLink():
                 self._machines.perform(effect)

@@ -21,7 +21,7 @@ from typing import IO
 import msgspec
 
 from crmd.daemon.inspector import Inspector
-from crmd.events import DoErrand, ErrandDone
+from crmd.events import NodeTaskDone, RunNodeTask
 from crmd.incidents.last_drill import LAST_DRILL, load_drill_result
 from crmd.incidents.storage import DIRECTORY, IncidentFiles
 from crmd.messages import Failed, LookAround, Output, ReadIncidents, ReadOutput, RunCommand
@@ -54,13 +54,13 @@ class _CommandResult:
 
 
 class NodeTasks:
-    """Runs tasks that other nodes requested, and posts exactly one `ErrandDone` for each."""
+    """Runs tasks that other nodes requested, and posts exactly one `NodeTaskDone` for each."""
 
     def __init__(
         self,
         directories: NodeDirectories,
         incidents: IncidentFiles,
-        post: Callable[[ErrandDone], None],
+        post: Callable[[NodeTaskDone], None],
         note: Callable[[Note], None],
     ) -> None:
         self._directories = directories
@@ -73,9 +73,9 @@ class NodeTasks:
         self._inspector = Inspector()
         self._reading = asyncio.Lock()
 
-    def begin(self, errand: DoErrand) -> None:
+    def begin(self, node_task: RunNodeTask) -> None:
         """Start a task without waiting for it."""
-        task = asyncio.create_task(self._answer(errand))
+        task = asyncio.create_task(self._answer(node_task))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
@@ -84,15 +84,15 @@ class NodeTasks:
         for task in (*self._tasks, *self._commands.values()):
             task.cancel()
 
-    async def _answer(self, errand: DoErrand) -> None:
+    async def _answer(self, node_task: RunNodeTask) -> None:
         try:
-            reply = await self._do(errand)
+            reply = await self._do(node_task)
         except OSError as error:
             reply = Failed(0, exit_codes.IO_ERROR, str(error))
-        self._post(ErrandDone(errand.sender, errand.number, reply))
+        self._post(NodeTaskDone(node_task.sender, node_task.number, reply))
 
-    async def _do(self, errand: DoErrand) -> Output | Failed:
-        request = errand.request
+    async def _do(self, node_task: RunNodeTask) -> Output | Failed:
+        request = node_task.request
         if isinstance(request, ReadIncidents):
             async with self._reading:
                 return Output(0, 0, await asyncio.to_thread(self._read_incidents, request.since_ms))
@@ -105,7 +105,7 @@ class NodeTasks:
             return Failed(
                 0, exit_codes.UNAVAILABLE, f"the node is already running the maximum of {RUNNING_MAX} remote commands"
             )
-        return await self._command(request, errand.asker or errand.sender)
+        return await self._command(request, node_task.asker or node_task.sender)
 
     def _read_incidents(self, since_ms: int) -> bytes:
         if since_ms == LAST_DRILL:

@@ -18,7 +18,7 @@ from cib.disk.secret_redaction import Pair, redact_secrets
 from cib.document import Document
 from cib.errors import CibError
 from cib.replica import StoreEffect, StoreEvent
-from cib.store import ConflictingCopy, Store
+from cib.store import KeptCib, Store
 from cib.typed.empty_cib import is_unconfigured
 from crmd import pacemaker_files
 from crmd.daemon.worker_thread import WorkerThread
@@ -84,7 +84,7 @@ class Persistence:
         self._looked_for = frozenset[Pair]()
         self._clearing: asyncio.TimerHandle | None = None
 
-        for kept in store.pop_notes():
+        for kept in store.take_notes():
             note(kept)
         self._schedule_export()
         self._schedule_scrub()
@@ -144,7 +144,7 @@ class Persistence:
             self._not_shown = text
 
     def _log_notes(self) -> None:
-        for note in self._store.pop_notes():
+        for note in self._store.take_notes():
             self._note(note)
 
     def _performed(self, event: StoreEvent | None) -> None:
@@ -214,7 +214,7 @@ class Persistence:
             self._note(Note("notice", "store.old_values", text, {"files": self._old_values.changed}))
         self._schedule_scrub()
 
-    def _as_divergence(self, kept: ConflictingCopy) -> Divergence:
+    def _as_divergence(self, kept: KeptCib) -> Divergence:
         numbers = [int(part) if is_number(part) else 0 for part in kept.version.split(".")]
         admin_epoch, epoch, num_updates = (*numbers, 0, 0, 0)[:3]
         path = str(self._directory / kept.name)
@@ -222,7 +222,7 @@ class Persistence:
             path, (admin_epoch, epoch, num_updates), kept.digest, kept.reason, kept.kept_at, self._is_empty(kept)
         )
 
-    def _is_empty(self, kept: ConflictingCopy) -> bool:
+    def _is_empty(self, kept: KeptCib) -> bool:
         try:
             if (self._directory / kept.name).stat().st_size > _EMPTY_BYTES_MAX:
                 return False

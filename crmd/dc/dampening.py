@@ -13,7 +13,7 @@ from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.messages import Done, UpdateAttribute
-from crmd.outbox import Say
+from crmd.outbox import SendToMembers
 from crmd.peer_messages import WAITING_VALUES, Dampened, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
@@ -79,4 +79,4 @@ class Dampening:
         """Send a queued value to the members, because agents can query the values of other nodes."""
         members = self._join.members
         if able := tuple(each.member.name for each in members if each.request and WAITING_VALUES in each.request.knows):
-            self._outbox.put(Say(able, news))
+            self._outbox.put(SendToMembers(able, news))

@@ -10,14 +10,14 @@ from __future__ import annotations
 from crmd.states import State
 
 
-def blocks_scheduling(emptying: tuple[str, ...], state: State, *, fencing: bool) -> bool:
+def blocks_scheduling(draining: tuple[str, ...], state: State, *, fencing: bool) -> bool:
     """Return whether scheduling must wait for a draining node. With fencing enabled, the node is fenced instead."""
-    return bool(emptying) and not fencing and state is State.POLICY_ENGINE
+    return bool(draining) and not fencing and state is State.POLICY_ENGINE
 
 
-def drain_notices(emptying: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
+def drain_notices(draining: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
     """Return the status notice that explains the wait for draining nodes."""
-    if not emptying or fencing:
+    if not draining or fencing:
         return ()
-    names = ", ".join(emptying)
+    names = ", ".join(draining)
     return (f"heartbeat died on {names}. Failover is delayed until the resources there have stopped.",)

@@ -160,14 +160,16 @@ class FencingRequests:
 
     # outcomes
 
-    def known_down(self, target: str, action: FenceAction, life: int, now: Milliseconds) -> None:
+    def known_down(self, target: str, action: FenceAction, incarnation: int, now: Milliseconds) -> None:
         """Record a fencing or a manual confirmation that the current transition did not request."""
         self._last += 1
         self._requests[self._last] = _Fencing(target, action, 0, 0)
-        self.done(self._last, True, "", life, now)
+        self.done(self._last, True, "", incarnation, now)
 
-    def done(self, identity: int, ok: bool, reason: str, life: int, now: Milliseconds) -> None:
-        """Handle the result of fencing generation `life` of a node. Only a success here marks a node as fenced."""
+    def done(self, identity: int, ok: bool, reason: str, incarnation: int, now: Milliseconds) -> None:
+        """Handle the result of fencing generation `incarnation` of a node. Only a success here marks a node as
+        fenced.
+        """
         entry = self._requests.get(identity)
         if entry is None:
             return
@@ -181,18 +183,18 @@ class FencingRequests:
             del self._requests[identity]
             self._unfenced(entry, now)
         elif self._joined(entry.target):
-            self._outbox.timer(FENCED_HERE_TIMER.of(identity, life), now + OWN_REBOOT_MS)
+            self._outbox.timer(FENCED_HERE_TIMER.of(identity, incarnation), now + OWN_REBOOT_MS)
         else:
-            self._record_fenced(identity, life, now)
+            self._record_fenced(identity, incarnation, now)
 
-    def had_time_to_reboot(self, identity: int, life: int, now: Milliseconds) -> None:
+    def had_time_to_reboot(self, identity: int, incarnation: int, now: Milliseconds) -> None:
         """Record a joined member as fenced after it has had time to reboot itself."""
         if identity in self._requests:
-            self._record_fenced(identity, life, now)
+            self._record_fenced(identity, incarnation, now)
 
-    def _record_fenced(self, identity: int, life: int, now: Milliseconds) -> None:
+    def _record_fenced(self, identity: int, incarnation: int, now: Milliseconds) -> None:
         entry = self._requests[identity]
-        if self._resets.last_seen(entry.target) != life:
+        if self._resets.last_seen(entry.target) != incarnation:
             # The target restarted after the device began, so its new incarnation may not have been fenced.
             del self._requests[identity]
             if action := self._transitions.in_flight(entry.transition, entry.action_id):
@@ -206,8 +208,8 @@ class FencingRequests:
             self._transitions.remote_lost(node, now)
             self._transitions.abort(f"the cluster node hosting the connection to {node} was fenced", now)
         if not is_remote:
-            self.fenced[entry.target] = life
-            self._outbox.put(ToHeartbeat(KnownDown(entry.target, life)))
+            self.fenced[entry.target] = incarnation
+            self._outbox.put(ToHeartbeat(KnownDown(entry.target, incarnation)))
         if requests := self._cib.clear_marks((entry.target,)):
             self._outbox.write(Upkeep("clear the marks of a fenced node"), requests, force=True)
         if self._cib.has_migration_targets_to_probe(entry.target):

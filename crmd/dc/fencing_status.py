@@ -29,7 +29,9 @@ class ClusterFencingStatus:
             return ()
         self._reported[member] = fencing
         return tuple(
-            name for name, life in fencing.ended if (name, life) not in before.ended and self.last_seen(name) == life
+            name
+            for name, incarnation in fencing.ended
+            if (name, incarnation) not in before.ended and self.last_seen(name) == incarnation
         )
 
     def forget(self, member: str) -> None:
@@ -43,7 +45,9 @@ class ClusterFencingStatus:
     def ended(self, target: str) -> frozenset[tuple[str, int]]:
         """Return the successful fencings of `target`, as pairs of the reporting member and the fenced generation."""
         told = self._reported.items()
-        return frozenset((member, life) for member, each in told for name, life in each.ended if name == target)
+        return frozenset(
+            (member, incarnation) for member, each in told for name, incarnation in each.ended if name == target
+        )
 
     def by_another(self, target: str, me: str) -> str:
         """Return a member other than `me` that is fencing `target`, or an empty string."""
@@ -52,4 +56,4 @@ class ClusterFencingStatus:
     def fenced_nodes(self) -> tuple[str, ...]:
         """Return the nodes whose latest incarnation was fenced or manually confirmed as down."""
         ended = (each for fencing in self._reported.values() for each in fencing.ended)
-        return tuple(dict.fromkeys(name for name, life in ended if self.last_seen(name) == life))
+        return tuple(dict.fromkeys(name for name, incarnation in ended if self.last_seen(name) == incarnation))

@@ -137,9 +137,9 @@ class NodeRegister:
         return bool(is_up or self._cib.history(name)) or any(mark.node == name for mark in self._cib.left_running())
 
     def _learn_down(self, name: str, now: Milliseconds) -> None:
-        life = self._resets.last_seen(name)
-        if self._execution.fencings.fenced.get(name) != life:
-            self._execution.fencings.known_down(name, "off", life, now)
+        incarnation = self._resets.last_seen(name)
+        if self._execution.fencings.fenced.get(name) != incarnation:
+            self._execution.fencings.known_down(name, "off", incarnation, now)
 
     def reset_by_tool(self, name: str, now: Milliseconds) -> None:
         """Hold back a healthy member because an administrator has requested its fencing."""
@@ -324,8 +324,10 @@ class NodeRegister:
         if row is None or not row.in_ccm:
             return True
         requests = (entry.request for entry in self._join.members if entry.request is not None)
-        lives = [each.generation for request in requests for each in request.recorded if each.name == member.name]
-        return self._first_record and bool(lives) and member.generation not in lives
+        incarnations = [
+            each.generation for request in requests for each in request.recorded if each.name == member.name
+        ]
+        return self._first_record and bool(incarnations) and member.generation not in incarnations
 
     def _absent_requests(self, name: str, row: NodeRow, *, clean: bool) -> list[CibRequest]:
         if row.in_ccm or row.online or (clean and row.expected_member):

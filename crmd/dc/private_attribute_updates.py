@@ -21,7 +21,7 @@ from crmd.dc.join import Join, JoinPhase
 from crmd.dc.outbox import DcOutbox, PrivateWritten
 from crmd.member.private_attributes import PrivateAttributes, limit_error
 from crmd.messages import Done, Failed, UpdateAttribute
-from crmd.outbox import Say
+from crmd.outbox import SendToMembers
 from crmd.peer_messages import PRIVATE_ATTRIBUTES, ForwardAnswer, PrivateChanged, PrivateSet, Term
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.remote_states import state_of
@@ -103,7 +103,7 @@ class PrivateChanges:
             if entry.member.name != self._term.dc and entry.request and PRIVATE_ATTRIBUTES in entry.request.knows
         )
         if sets and able:
-            self._outbox.put(Say(able, PrivateChanged(self._term, sets)))
+            self._outbox.put(SendToMembers(able, PrivateChanged(self._term, sets)))
 
     # changes
 

@@ -91,7 +91,7 @@ class Incident(Struct, omit_defaults=True):
 def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
     """Merge the records of several nodes, keeping the most reliable record of each incident. Sort oldest first."""
 
-    def doubt(one: Incident) -> tuple[int, ...]:
+    def uncertainty(one: Incident) -> tuple[int, ...]:
         widths = [most - least for least, most in (each.bounds(0, now) for each in one.outages)]
         is_unexplained = one.code in ("", Code.PENDING, Code.UNKNOWN)
         is_silent = one.code == Code.NODE_LOST and one.steps[0].event.value == SILENT
@@ -100,7 +100,7 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
 
     found: list[Incident] = []
     by_hour: dict[int, list[Incident]] = {}
-    for one in sorted(accounts, key=doubt):
+    for one in sorted(accounts, key=uncertainty):
         hours = range(one.began // _HOUR_MS - 1, (one.ended or now) // _HOUR_MS + 2)
         near = (other for hour in hours for other in by_hour.get(hour, ()))
         same = next((other for other in near if _is_same(other, one, now)), None)

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 import msgspec
 from msgspec.structs import replace
 
-from crmd.outbox import Outbox, Say
+from crmd.outbox import Outbox, SendToMembers
 from crmd.peer_messages import Vote
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
@@ -312,7 +312,7 @@ class Election:
         # Members that broadcast count for themselves, and may run a release that does not understand results.
         followers = tuple(name for name, vote in count.votes.items() if name != self._me and vote.collector != ALL)
         if count.collector == self._me and followers:
-            self._outbox.put(Say(followers, replace(self._vote(count), winner=winner, awaited=())))
+            self._outbox.put(SendToMembers(followers, replace(self._vote(count), winner=winner, awaited=())))
         self._declare_winner(winner)
 
     def _declare_winner(self, winner: str) -> None:

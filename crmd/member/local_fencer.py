@@ -10,7 +10,7 @@ from crmd.events import FencingRecorded, ToExecutor, ToHeartbeat
 from crmd.member.executor_requests import ExecutorRequests
 from crmd.messages import Failed, FenceHistory, FenceRecords
 from crmd.messages import FenceRecord as ShownRecord
-from crmd.outbox import Outbox, Say
+from crmd.outbox import Outbox, SendToMembers
 from crmd.peer_messages import NO_TERM, FencingHere, OfFencer, Term
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.fencer_adapter import AgentRuns, devices_of
@@ -125,13 +125,14 @@ class LocalFencer:
         self._dispatch(devices, now)
         return True
 
-    def members(self, names: tuple[str, ...], lives: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
+    def members(self, names: tuple[str, ...], incarnations: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
         """Pass a new membership to the fencer.
 
-        `lives` holds each node's last known generation. `asks` allows requesting the fencing history from all members.
+        `incarnations` holds each node's last known generation. `asks` allows requesting the fencing history from all
+        members.
         """
-        self._past.members_changed({name: lives.get(name, 0) for name in names}, self._instant(now))
-        self._dispatch(FencerMembers(names, tuple(lives.items()), asks), now)
+        self._past.members_changed({name: incarnations.get(name, 0) for name in names}, self._instant(now))
+        self._dispatch(FencerMembers(names, tuple(incarnations.items()), asks), now)
 
     def wants_history(self, of: tuple[str, ...], now: Milliseconds) -> None:
         """Request the fencing history from these members, unless it has already been requested."""
@@ -156,9 +157,13 @@ class LocalFencer:
         """The nodes for which the local fencer has an unfinished fencing operation."""
         return self._fencer.resets
 
-    def known(self, lives: dict[str, int]) -> FencingHere:
+    def known(self, incarnations: dict[str, int]) -> FencingHere:
         """Return the fencer's status for the DC: its pending targets and the nodes whose last incarnation is fenced."""
-        ended = ((name, life) for name, life in self._ended.items() if lives.get(name, life) == life)
+        ended = (
+            (name, incarnation)
+            for name, incarnation in self._ended.items()
+            if incarnations.get(name, incarnation) == incarnation
+        )
         return FencingHere(self.resets, tuple(ended))
 
     def request(
@@ -240,7 +245,7 @@ class LocalFencer:
                     if asked is not None:
                         over.append(FencingOver(asked, effect))
                 case SendFencer(to, message):
-                    self._outbox.put(Say(to, OfFencer(message)))
+                    self._outbox.put(SendToMembers(to, OfFencer(message)))
                 case FencedAlive(reason):
                     self.fenced_alive_reason = reason
                 case ResetOrdered(reason):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from cib.configuration import LAST_NODE_ID, highest_node_number, known_node_id, recorded_node_number
+from cib.configuration import LAST_NODE_ID, highest_node_number, kept_node_number, known_node_id
 from cib.document import Document
 from cib.requests import Request
 from cib.settings import set_property
@@ -58,6 +58,6 @@ class NodeNumbers:
     def to_keep(self, document: Document) -> list[Request]:
         """Return the request that stores the highest ID in the configuration, if the stored value is lower."""
         self.observe(document)
-        if self._highest <= recorded_node_number(document):
+        if self._highest <= kept_node_number(document):
             return []
         return [set_property(LAST_NODE_ID, str(self._highest))]

@@ -34,7 +34,7 @@ def state_of(cib: CibView, name: str) -> RemoteStateView:
     return remote_state(cib.document, name) or RemoteStateView(name)
 
 
-def joined(cib: CibView, name: str, life: int, *, stopping: bool, runs_resources: bool) -> list[Request]:
+def joined(cib: CibView, name: str, incarnation: int, *, stopping: bool, runs_resources: bool) -> list[Request]:
     """Record that a remote node has joined.
 
     A restart of its daemon deletes its transient attributes, unless it is in maintenance or its resources kept
@@ -42,8 +42,8 @@ def joined(cib: CibView, name: str, life: int, *, stopping: bool, runs_resources
     """
     state, attributes = state_of(cib, name), cib.transient(name)
     requests = []
-    if not state.in_ccm or state.life != life:
-        requests.append(_up(cib, name, life=str(life)))
+    if not state.in_ccm or state.life != incarnation:
+        requests.append(_up(cib, name, life=str(incarnation)))
         if attributes and not state.in_maintenance and not (state.in_ccm and runs_resources):
             requests.append(status.delete_transient_attributes(name))
     if stopping:

@@ -66,18 +66,18 @@ class RemotePort:
 
     async def _run_process(self, port: int) -> bool:
         """Run the proxy until the configured port changes. Return False if it exited on its own."""
-        life = asyncio.create_task(self._process.run([*self._command, str(port), self._node]))
+        incarnation = asyncio.create_task(self._process.run([*self._command, str(port), self._node]))
         changed = asyncio.create_task(self._changed.wait())
         try:
-            await asyncio.wait((life, changed), return_when=asyncio.FIRST_COMPLETED)
-            if life.done():
+            await asyncio.wait((incarnation, changed), return_when=asyncio.FIRST_COMPLETED)
+            if incarnation.done():
                 text = "the remote administration proxy exited and will be restarted"
-                self._note(Note("warning", "remote.ended", text, {"exit": life.result()}))
+                self._note(Note("warning", "remote.ended", text, {"exit": incarnation.result()}))
             return changed.done()
         except OSError as error:
             self._note(Note("error", "remote.start_failed", f"remote clients cannot connect: {error}"))
             return False
         finally:
             changed.cancel()
-            life.cancel()
-            await asyncio.gather(life, changed, return_exceptions=True)
+            incarnation.cancel()
+            await asyncio.gather(incarnation, changed, return_exceptions=True)

@@ -129,11 +129,11 @@ def _require_same_prediction(agreed: Plan, now: Plan) -> Plan:
 
 
 def _run_drill(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
-    def tell(step: Step) -> None:
+    def print_step(step: Step) -> None:
         with suppress(OSError):  # the terminal may have been connected through a virtual IP that moved
             session.info(f"{time.strftime('%H:%M:%S', time.localtime(step.at // 1000))} {step.text}")
 
-    running = runner.Drill(plan, tell)
+    running = runner.Drill(plan, print_step)
     with _signals(running.abort):
         told = running.run()
         try:

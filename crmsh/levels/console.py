@@ -49,12 +49,12 @@ def console(session: ShellSession, arguments: list[str]) -> None:
         details = ("to install it with pip, run: pip install 'pacekeeper[console]'",)
         raise CommandError(f"the console needs {error.name}, which is not installed", details) from None
 
-    def tell(address: str) -> None:
+    def print_address(address: str) -> None:
         session.out(address)
         session.out_stream.flush()
 
     session.info("open this URL in a browser on this machine; press Ctrl-C to stop the console")
     try:
-        door.serve(path, name, tell)
+        door.serve(path, name, print_address)
     except KeyboardInterrupt:
         session.out("")

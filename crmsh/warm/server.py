@@ -62,7 +62,7 @@ def main() -> None:
     gc.freeze()  # a collection in a fork would touch, and so copy, every page
     gc.set_threshold(GC_THRESHOLD)
 
-    def take(connection: socket.socket, taken: Callable[[], object]) -> None:
+    def serve_call(connection: socket.socket, taken: Callable[[], object]) -> None:
         handle_call(connection, tools if _stamp() == INSTALLED else {}, likeness, taken)
 
     path = NodeDirectories.from_environment().tools_socket
@@ -72,7 +72,7 @@ def main() -> None:
     listener.listen(CALLERS_MAX)
     listener.setblocking(False)
     try:
-        worker_pool.run_pool(listener, take, READY, end=0)
+        worker_pool.run_pool(listener, serve_call, READY, end=0)
     finally:
         path.unlink(missing_ok=True)
 

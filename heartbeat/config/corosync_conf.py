@@ -133,12 +133,12 @@ def _opened(words: str, number: int, within: list[Section]) -> Section:
 def config_digest(root: Section) -> bytes:
     """Return a digest of the configuration that ignores comments, layout and the order of values."""
 
-    def said(section: Section) -> object:
+    def content(section: Section) -> object:
         values = {entry.key: entry.value for entry in section.entries}
         inner = sorted(section.sections, key=lambda each: each.name)
-        return section.name, sorted(values.items()), [said(each) for each in inner]
+        return section.name, sorted(values.items()), [content(each) for each in inner]
 
-    return hashlib.sha256(ascii(said(root)).encode()).digest()
+    return hashlib.sha256(ascii(content(root)).encode()).digest()
 
 
 # Editing. Each function returns a new text. A `Section` argument must have been parsed from the same text.

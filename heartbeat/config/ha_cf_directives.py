@@ -61,20 +61,20 @@ class Directive:
 
 
 def _duration(at_least: int) -> DirectiveParser:
-    def take(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
+    def parse_line(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
         name = words[0].lower().replace("-", "_")
         draft.durations[name] = values.duration(words[1], at_least)
         return []
 
-    return take
+    return parse_line
 
 
 def _number(low: int, high: int) -> DirectiveParser:
-    def take(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
+    def parse_line(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
         draft.numbers[words[0].lower()] = values.whole_number(words[1], low, high)
         return []
 
-    return take
+    return parse_line
 
 
 def _path(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:

@@ -5,7 +5,7 @@ import sys
 
 from heartbeat import last_words
 from heartbeat.corosync.library_bindings import CorosyncError, Group
-from heartbeat.corosync.messages import LAST_WORDS_GROUP
+from heartbeat.corosync.messages import CRASH_ANNOUNCER_GROUP
 
 
 class GroupSender:
@@ -20,7 +20,7 @@ class GroupSender:
         """Send one announcement to the process group, without retrying."""
         try:
             if self._group is None:
-                self._group = self._open.enter_context(Group(LAST_WORDS_GROUP, lambda *_: None, lambda _: None))
+                self._group = self._open.enter_context(Group(CRASH_ANNOUNCER_GROUP, lambda *_: None, lambda _: None))
             self._has_joined = self._has_joined or self._group.join()
             if self._has_joined:
                 self._group.send(word)

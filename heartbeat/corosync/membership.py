@@ -126,10 +126,10 @@ class GroupViews:
         """Return whether the process is a group member whose messages are ignored."""
         return process in self._ignored
 
-    def record_leave(self, process: Process, life: Member, now: Milliseconds) -> None:
+    def record_leave(self, process: Process, incarnation: Member, now: Milliseconds) -> None:
         """Record that a member is leaving cleanly and runs no resources."""
-        if life in self._since:
-            self._goodbyes.add(life)
+        if incarnation in self._since:
+            self._goodbyes.add(incarnation)
         self.ignore(process, now)
 
     def record_status(self, process: Process, standing: Standing) -> None:
@@ -157,9 +157,9 @@ class GroupViews:
             if turns > SILENT_TURNS and process.node != self._node and process not in self._ignored
         )
 
-    def _gone(self, life: Member, now: Milliseconds) -> None:
-        if life in self._since:
-            self._gone_at.setdefault(life, now)
+    def _gone(self, incarnation: Member, now: Milliseconds) -> None:
+        if incarnation in self._since:
+            self._gone_at.setdefault(incarnation, now)
 
     # proposals
 
@@ -176,10 +176,10 @@ class GroupViews:
         """
         return 0 if self.proposal is None else self.proposal.number
 
-    def names_only(self, lives: Collection[Member], nodes: tuple[int, ...]) -> bool:
-        """Return whether the current incarnation of every node in `nodes` is one of `lives`."""
+    def names_only(self, incarnations: Collection[Member], nodes: tuple[int, ...]) -> bool:
+        """Return whether the current incarnation of every node in `nodes` is one of `incarnations`."""
         there = {node: standing.sender for node, standing in self.peers.items()} | {self._node: self._me}
-        return all(there.get(node) in lives for node in nodes)
+        return all(there.get(node) in incarnations for node in nodes)
 
     def renew(self) -> None:
         """Require a new view, even with the same members, because the current one can no longer meet its guarantees."""
@@ -214,7 +214,7 @@ class GroupViews:
         if mine is None or self.is_settled or self.number_due() is not None:
             return None
         said = self._proposed(mine)
-        if len(said) < len(mine.nodes) or len({life.name for life in said}) < len(said):
+        if len(said) < len(mine.nodes) or len({incarnation.name for incarnation in said}) < len(said):
             return None
         members = tuple(sorted(said))
         writes = any(proposal.writes for proposal in said.values())
@@ -236,16 +236,20 @@ class GroupViews:
         """
         assert self.proposal is not None
         said = self._proposed(self.proposal)
-        stayed = {life: since for life, since in self._since.items() if life in said and self._stayed(said[life])}
-        gone = [life for life in self._since if life not in stayed]
-        lost = [life for life in gone if life not in self._goodbyes]
+        stayed = {
+            incarnation: since
+            for incarnation, since in self._since.items()
+            if incarnation in said and self._stayed(said[incarnation])
+        }
+        gone = [incarnation for incarnation in self._since if incarnation not in stayed]
+        lost = [incarnation for incarnation in gone if incarnation not in self._goodbyes]
         succession = Succession(
-            left=tuple(life.name for life in gone if life in self._goodbyes),
-            lost=tuple(life.name for life in lost),
-            detected_at=min((self._gone_at.get(life, now) for life in lost), default=Milliseconds(0)),
+            left=tuple(incarnation.name for incarnation in gone if incarnation in self._goodbyes),
+            lost=tuple(incarnation.name for incarnation in lost),
+            detected_at=min((self._gone_at.get(incarnation, now) for incarnation in lost), default=Milliseconds(0)),
         )
         self.view = view
-        self._since = {life: stayed.get(life, view.number) for life in view.members}
+        self._since = {incarnation: stayed.get(incarnation, view.number) for incarnation in view.members}
         self._goodbyes.clear()
         self._gone_at.clear()
         return succession

@@ -5,7 +5,7 @@ import msgspec
 from heartbeat.messages import Member, PeerState
 
 GROUP = "pacekeeper"
-LAST_WORDS_GROUP = "pacekeeper-last-words"
+CRASH_ANNOUNCER_GROUP = "pacekeeper-last-words"
 """The process group in which all daemons receive crash announcements (`heartbeat.corosync.last_words`)."""
 
 PAYLOAD_BYTES_MAX = 64 * 1024

@@ -71,7 +71,7 @@ from heartbeat.supervision.events import (
     StopNodeAsked,
     ToController,
 )
-from heartbeat.views.draining_peers import TIMER_PREFIX as EMPTYING_TIMERS
+from heartbeat.views.draining_peers import TIMER_PREFIX as DRAIN_TIMERS
 from heartbeat.views.membership_change import Installed, note_installed
 from ipc.log.record import Note
 from ipc.size_limits import MESSAGE_BYTES_MAX
@@ -222,7 +222,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
                 return self._route_delivery_effects(self._delivery.stream(event, now))
             case LastWordHeard(word):
-                is_past = any(life.name == word.sender.name and life > word.sender for life in self.hears)
+                is_past = any(
+                    incarnation.name == word.sender.name and incarnation > word.sender for incarnation in self.hears
+                )
                 return [] if is_past or word.sender.name == self._name else [*self._draining.on_announcement(word, now)]
             case Booted():
                 return self._boot(event, now)
@@ -249,8 +251,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _timer(self, name: str, now: Milliseconds) -> list[CorosyncEffect]:
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
-        if name.startswith(EMPTYING_TIMERS):
-            return [*self._draining.expire(name.removeprefix(EMPTYING_TIMERS))]
+        if name.startswith(DRAIN_TIMERS):
+            return [*self._draining.expire(name.removeprefix(DRAIN_TIMERS))]
         if name.startswith((DELIVERY_TIMERS, "session.")):
             return self._route_delivery_effects(self._delivery.timer(name, now))
         if name == GOODBYE_TIMER:
@@ -351,11 +353,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return [SetTimer(AWAITED_TIMER, Milliseconds(max(now, max(ends, default=0))))]
             case GroupChanged():
                 return self._group_changed(event, now)
-            case GroupDelivered(message=Unheard(life)) if life == self._me:
+            case GroupDelivered(message=Unheard(incarnation)) if incarnation == self._me:
                 return self._rejoin("node.dropped", "a peer has excluded this node as unresponsive", now)
-            case GroupDelivered(sender, Standing(life)) if self._views.ignores(sender):
+            case GroupDelivered(sender, Standing(incarnation)) if self._views.ignores(sender):
                 # Otherwise the sender would continue alone in a quorate ring. Its PID may match a stale group entry.
-                return [Multicast(Unheard(life))]
+                return [Multicast(Unheard(incarnation))]
             case GroupDelivered(sender, message):
                 return self._delivered(sender, message, now) if self._views.listens_to(sender) else []
 
@@ -366,10 +368,12 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return self._rejoin("node.dropped", "Corosync removed this node from the process group", now)
         effects: list[CorosyncEffect] = []
         for each in change.left:
-            life = self._views.incarnation_of(each.process)
-            if each.reason == "procdown" and life is not None and not self._supervisor.fencing:
+            incarnation = self._views.incarnation_of(each.process)
+            if each.reason == "procdown" and incarnation is not None and not self._supervisor.fencing:
                 # The node's resources are still running, and its crash announcements will arrive only later.
-                effects += self._draining.on_announcement(LastWord(life, "emptying", self._timeouts.deadtime_ms), now)
+                effects += self._draining.on_announcement(
+                    LastWord(incarnation, "emptying", self._timeouts.deadtime_ms), now
+                )
         if self._views.group_changed(change.members, change.left, now) and (ignored := self._views.ignored):
             effects.append(Multicast(Silent(ignored)))  # inform the processes that just joined
         return effects
@@ -384,10 +388,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return []
             case Standing():
                 return self._on_status_message(sender, message)
-            case Goodbye(life) if life == self._me:
+            case Goodbye(incarnation) if incarnation == self._me:
                 return [LeaveGroup(), *self._end(0, "this node left the cluster")]
-            case Goodbye(life):
-                self._views.record_leave(sender, life, now)
+            case Goodbye(incarnation):
+                self._views.record_leave(sender, incarnation, now)
                 return []
             case Silent(processes):
                 return self._declared_silent(processes, now)

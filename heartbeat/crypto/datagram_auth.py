@@ -26,7 +26,7 @@ _LAST_SEQUENCES = 1 << 48
 
 _MAGIC = b"PK\x01"
 _PREFIX = struct.Struct(">3sBB")
-_LIFE = struct.Struct(">Q16sQ")
+_INCARNATION = struct.Struct(">Q16sQ")
 
 
 class DatagramRefused(ValueError):
@@ -69,7 +69,7 @@ class DatagramSealer:
         return sealed
 
     def _seal_as(self, sequence: int, payload: bytes) -> bytes:
-        header = self._prefix + _LIFE.pack(self._me.generation, self._salt, sequence)
+        header = self._prefix + _INCARNATION.pack(self._me.generation, self._salt, sequence)
         return header + self._seal.seal(sequence, header, payload)
 
 
@@ -181,10 +181,10 @@ def _parse(data: bytes) -> tuple[int, Member, bytes, int, bytes]:
     try:
         magic, number, length = _PREFIX.unpack_from(data)
         name = data[_PREFIX.size : _PREFIX.size + length].decode("utf-8")
-        generation, salt, sequence = _LIFE.unpack_from(data, _PREFIX.size + length)
+        generation, salt, sequence = _INCARNATION.unpack_from(data, _PREFIX.size + length)
     except (struct.error, UnicodeDecodeError):
         raise DatagramRefused("not a Pacekeeper datagram") from None
     if magic != _MAGIC or not name or len(data) > DATAGRAM_BYTES_MAX:
         raise DatagramRefused("not a Pacekeeper datagram")
-    header = data[: _PREFIX.size + length + _LIFE.size]
+    header = data[: _PREFIX.size + length + _INCARNATION.size]
     return number, Member(name, generation), salt, sequence, header

@@ -24,7 +24,7 @@ from heartbeat.corosync.events import (
     Multicast,
     RingChanged,
 )
-from heartbeat.corosync.messages import GROUP, LAST_WORDS_GROUP, GroupMessage, Process
+from heartbeat.corosync.messages import CRASH_ANNOUNCER_GROUP, GROUP, GroupMessage, Process
 from heartbeat.corosync.node import CorosyncNode
 from heartbeat.corosync.runtime_config import Ring, RingUnusable
 from heartbeat.crypto.datagram_auth import DatagramRefused
@@ -101,7 +101,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         self._handles = [
             QuorumHandle(self._owner(), self.queue_event, self._answered, lambda: self._config.keepalive),
             RingHandle(self._owner(), self._place.name, self._reloaded, self._linked),
-            GroupHandle(LAST_WORDS_GROUP, self._owner(), self._on_crash_announcement, lambda _: None),
+            GroupHandle(CRASH_ANNOUNCER_GROUP, self._owner(), self._on_crash_announcement, lambda _: None),
         ]
         for handle in self._handles:
             handle.begin()
@@ -166,7 +166,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
 
     def _on_crash_announcement(self, speaker: Process, data: bytes) -> None:
         try:
-            opened = self._keys.open(data, LAST_WORDS_GROUP)
+            opened = self._keys.open(data, CRASH_ANNOUNCER_GROUP)
             word = from_msgpack(opened.payload, LastWord)
             if word.sender != opened.sender:
                 raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {word.sender.name}")

@@ -24,7 +24,7 @@ from heartbeat.messages import Member
 from heartbeat.network.link_sender import link_target
 from heartbeat.network.links import UdpLink
 from heartbeat.packets import LastWord
-from heartbeat.supervision.child_processes import LAST_WORDS_LOCK
+from heartbeat.supervision.child_processes import CRASH_ANNOUNCER_LOCK
 from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
@@ -59,13 +59,13 @@ class CrashAnnouncerProcess:
 
     def seal(self, sealer: DatagramSealer, me: Member, encode: Callable[[LastWord], bytes]) -> None:
         """Prepare the authenticated crash announcements for the incarnation `me`."""
-        emptying, empty, failed = (
+        draining, empty, failed = (
             encode(LastWord(me, "emptying", HOLDS_MS)),
             encode(LastWord(me, "empty", 0)),
             encode(LastWord(me, "failed", 0)),
         )
         counts = DRAIN_ANNOUNCEMENTS, FINAL_ANNOUNCEMENTS, FINAL_ANNOUNCEMENTS
-        kinds = zip((emptying, empty, failed), counts, strict=True)
+        kinds = zip((draining, empty, failed), counts, strict=True)
         sealed = sealer.seal_last(word for kind, count in kinds for word in repeat(kind, count))
         first, second = DRAIN_ANNOUNCEMENTS, DRAIN_ANNOUNCEMENTS + FINAL_ANNOUNCEMENTS
         self._words = sealed[:first], sealed[first:second], sealed[second:]
@@ -80,8 +80,8 @@ class CrashAnnouncerProcess:
             return
         if self._process is None or self._process.poll() is not None:
             self._start(now)
-        emptying, empty, failed = self._words if understood else ((), (), ())
-        plan = CrashAnnouncementPlan(node, tuple(map(link_target, links)), emptying, empty, failed, self._priority)
+        draining, empty, failed = self._words if understood else ((), (), ())
+        plan = CrashAnnouncementPlan(node, tuple(map(link_target, links)), draining, empty, failed, self._priority)
         if self._connection is None or plan == self._told:
             return
         try:
@@ -134,7 +134,7 @@ class CrashAnnouncerProcess:
             self._log.note(Note("warning", "last_will.refused", text))
 
     def _spawn(self) -> None:
-        lock = take_lock(self._directories.run / LAST_WORDS_LOCK)
+        lock = take_lock(self._directories.run / CRASH_ANNOUNCER_LOCK)
         if lock is None:  # another process is testing the lock
             self._not_before = Milliseconds(0)
             return

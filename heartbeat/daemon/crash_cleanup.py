@@ -11,7 +11,7 @@ from heartbeat.corosync.last_words import GroupSender
 from heartbeat.daemon.crash_plan_file import load_plan
 from heartbeat.last_words import CrashAnnouncer
 from heartbeat.lock_file import is_locked, take_lock
-from heartbeat.supervision.child_processes import LAST_WORDS_LOCK, LOCK_POLL_S
+from heartbeat.supervision.child_processes import CRASH_ANNOUNCER_LOCK, LOCK_POLL_S
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rotation import reopen_output
@@ -21,7 +21,7 @@ def run(directories: NodeDirectories) -> int:
     """Wait for a surviving crash announcer, or stop the resources in its place. Return the exit code."""
     try:
         while load_plan(directories.run) is not None and not is_locked(directories.run / "heartbeat.lock"):
-            if (lock := take_lock(directories.run / LAST_WORDS_LOCK)) is not None:
+            if (lock := take_lock(directories.run / CRASH_ANNOUNCER_LOCK)) is not None:
                 with open(lock, "rb"):
                     return _take_over(directories)
             time.sleep(LOCK_POLL_S)

@@ -169,7 +169,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
 
     def _update_crash_announcer(self, now: Milliseconds) -> None:
         self._crash_announcer.refresh(
-            self._place.name, self._watch.links, now, understood=self._node.last_words_understood
+            self._place.name, self._watch.links, now, understood=self._node.crash_announcements_supported
         )
 
     def _echo_peers(self) -> tuple[str, ...]:

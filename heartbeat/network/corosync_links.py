@@ -45,12 +45,12 @@ class RingLinks:
             link.peers = {name: own[number] for name, own in addresses.items() if number in own and name != self._node}
             self.links[number] = link
 
-    def keep_streams(self, lives: Iterable[Member], now: Milliseconds) -> None:
+    def keep_streams(self, incarnations: Iterable[Member], now: Milliseconds) -> None:
         """Keep one TCP stream to each given peer on each connected link, and close the others.
 
         Call this periodically.
         """
-        speaking = {life.name: life for life in lives}
+        speaking = {incarnation.name: incarnation for incarnation in incarnations}
         for number, link in self.links.items():
             link.heard.clear()
             for name, address in link.peers.items():

@@ -20,7 +20,7 @@ from ipc.log.rotation import OUTPUT_VARIABLE, open_output, sighup_blocked
 from ipc.supervision import ProcessName
 
 LOCK_POLL_S = 0.1
-LAST_WORDS_LOCK = "last-words.lock"
+CRASH_ANNOUNCER_LOCK = "last-words.lock"
 _CLEAN_EXIT = "exit code 0"
 END_S_MAX = 5.0
 """How long child processes may take to exit after SIGTERM, once all resources are stopped."""
@@ -67,7 +67,7 @@ class Children:
     def find_earlier(self) -> bool:
         """Return whether a previous daemon's executor or crash announcer is still running. lrmd then waits for it."""
         run = self._directories.run
-        self._earlier = [path for path in (run / "lrmd.lock", run / LAST_WORDS_LOCK) if is_locked(path)]
+        self._earlier = [path for path in (run / "lrmd.lock", run / CRASH_ANNOUNCER_LOCK) if is_locked(path)]
         return bool(self._earlier)
 
     def start(self, process: ProcessName) -> None:

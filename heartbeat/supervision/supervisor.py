@@ -57,7 +57,7 @@ MOVING_MS_MAX = 20 * 60_000
 DRAIN_MS_MAX = 20 * 60_000
 """The timeout for lrmd to stop the remaining resources."""
 
-_EMPTYING_BOUND = f"; after {DRAIN_MS_MAX // 60_000} min the node exits and is treated as lost"
+_DRAIN_BOUND = f"; after {DRAIN_MS_MAX // 60_000} min the node exits and is treated as lost"
 SURRENDER_MS_MAX = 60_000
 """Without fencing, how long lrmd may take to stop all resources before crmd is reported as gone."""
 
@@ -175,7 +175,7 @@ class Supervisor:
     def processes(self) -> tuple[tuple[str, str], ...]:
         """The name and state of each child for `heartbeat status`, preceded by the node's phase during a shutdown."""
         phase = self._phase
-        following = {NodePhase.MOVING: f": {self._waits}" if self._waits else "", NodePhase.EMPTYING: _EMPTYING_BOUND}
+        following = {NodePhase.MOVING: f": {self._waits}" if self._waits else "", NodePhase.EMPTYING: _DRAIN_BOUND}
         stopping = (("node", phase.value + following.get(phase, "")),) if phase is not NodePhase.RUNNING else ()
         return (*stopping, *((child.name, _describe(child)) for child in (self._lrmd, self._crmd)))
 

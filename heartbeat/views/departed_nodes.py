@@ -14,7 +14,7 @@ class Departed:
     """Tracks which nodes outside the view are known to be down and which are lost."""
 
     def __init__(self) -> None:
-        self._lives: dict[str, int] = {}
+        self._incarnations: dict[str, int] = {}
         """The latest generation of each node that has shared a view with this node."""
         self._down: dict[str, int] = {}
         """The generation of each node that is known to be down."""
@@ -25,11 +25,11 @@ class Departed:
         self, view: View, left: tuple[str, ...], lost: tuple[str, ...] = (), detected_at: Milliseconds = NEVER
     ) -> None:
         """Record a new view. The nodes in `left` left cleanly, and those in `lost` did not."""
-        self._down.update({name: self._lives.get(name, 0) for name in left})
+        self._down.update({name: self._incarnations.get(name, 0) for name in left})
         self._lost.update(dict.fromkeys(lost, detected_at))
         for member in view.members:
             self._lost.pop(member.name, None)
-            self._lives[member.name] = member.generation
+            self._incarnations[member.name] = member.generation
             if member.generation > self._down.get(member.name, member.generation):
                 del self._down[member.name]
 
@@ -38,8 +38,8 @@ class Departed:
         if view is None:
             return
         if name not in view.names:
-            self._down[name] = self._lives.get(name, 0)
-        elif self._lives[name] == generation:
+            self._down[name] = self._incarnations.get(name, 0)
+        elif self._incarnations[name] == generation:
             self._down[name] = generation
 
     def forget(self) -> None:

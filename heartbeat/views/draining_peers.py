@@ -19,7 +19,7 @@ class DrainingPeers:
     """Tracks the crashed peers that are still stopping their resources."""
 
     def __init__(self) -> None:
-        self._lives: dict[str, Member] = {}
+        self._incarnations: dict[str, Member] = {}
         self._over: dict[str, Member] = {}
         """The incarnation of each node that has sent its final announcement. Earlier announcements may arrive late."""
         self._failed: dict[str, Member] = {}
@@ -27,7 +27,7 @@ class DrainingPeers:
     @property
     def nodes(self) -> tuple[str, ...]:
         """The sorted names of the draining nodes."""
-        return tuple(sorted(self._lives))
+        return tuple(sorted(self._incarnations))
 
     def stop_failed(self, down: tuple[str, ...]) -> tuple[str, ...]:
         """Return the nodes that reported a failed stop, have not rejoined, and are not known to be `down`."""
@@ -36,11 +36,11 @@ class DrainingPeers:
     def on_announcement(self, word: LastWord, now: Milliseconds) -> list[DrainEffect]:
         """Process a crash announcement. The caller must have checked that no later incarnation of the node is known."""
         name = word.sender.name
-        known = self._lives.get(name)
+        known = self._incarnations.get(name)
         if self._over.get(name) == word.sender or (known is not None and known > word.sender):
             return []
         if word.remains == "emptying":
-            self._lives[name] = word.sender
+            self._incarnations[name] = word.sender
             timer = SetTimer(TIMER_PREFIX + name, Milliseconds(now + word.holds_ms))
             if known == word.sender:
                 return [timer]
@@ -50,7 +50,7 @@ class DrainingPeers:
         self._failed.pop(name, None)
         if word.remains == "failed":
             self._failed[name] = word.sender
-        if self._lives.pop(name, None) is None:
+        if self._incarnations.pop(name, None) is None:
             return []
         if word.remains == "empty":
             note = Note("notice", "peer.empty", f"All resources on {name} have stopped", {"peer": name})
@@ -61,7 +61,7 @@ class DrainingPeers:
 
     def expire(self, name: str) -> list[DrainEffect]:
         """Stop waiting for a node whose last announcement has expired."""
-        if self._lives.pop(name, None) is None:
+        if self._incarnations.pop(name, None) is None:
             return []
         text = f"Lost contact with {name} before it confirmed that its resources had stopped; no longer waiting"
         return [Note("warning", "peer.emptying_silent", text, {"peer": name})]
@@ -74,8 +74,8 @@ class DrainingPeers:
         back = [
             member.name
             for member in view.members
-            if member.name in self._lives and member.generation > self._lives[member.name].generation
+            if member.name in self._incarnations and member.generation > self._incarnations[member.name].generation
         ]
         for name in back:
-            del self._lives[name]
+            del self._incarnations[name]
         return [CancelTimer(TIMER_PREFIX + name) for name in back]

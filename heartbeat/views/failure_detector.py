@@ -88,8 +88,8 @@ class Detector:
 
     def lost_at(self, member: Member) -> Milliseconds | None:
         """Return the time at which an incarnation was declared lost, or None."""
-        life, at = self._lost.get(member.name, (None, None))
-        return at if life == member else None
+        incarnation, at = self._lost.get(member.name, (None, None))
+        return at if incarnation == member else None
 
     def last_heard_of(self, names: tuple[str, ...]) -> Milliseconds | None:
         """Return the time of the latest heartbeat from any of the named peers, or None if there was none."""
@@ -198,7 +198,7 @@ class Detector:
         self._hold(heartbeat)
         if self._lost.get(heartbeat.sender.name, (None, 0))[0] == heartbeat.sender:
             del self._lost[heartbeat.sender.name]
-        self._list_hears()
+        self._update_reachable()
 
     def _hold(self, heartbeat: Heartbeat) -> None:
         self._heard[heartbeat.sender.name] = heartbeat
@@ -209,9 +209,9 @@ class Detector:
         peer.alive = False
         self._lost[peer.heartbeat.sender.name] = (peer.heartbeat.sender, now)
         del self._heard[peer.heartbeat.sender.name]
-        self._list_hears()
+        self._update_reachable()
 
-    def _list_hears(self) -> None:
+    def _update_reachable(self) -> None:
         self._hears = tuple(self._heard[name].sender for name in sorted(self._heard))
 
     def _timer(self, name: str, heard_at: Milliseconds) -> SetTimer:

@@ -15,11 +15,13 @@ from host.adoption.config_conversion import transferable_attributes
 
 def marking(document: Document, going: Iterable[Member], engine: str = "") -> list[Request]:
     """Return requests that mark the `going` members as leaving, for the stack `engine` or else for another manager."""
-    lives = {member.name: {LIFE: str(member.generation)} | ({ENGINE: engine} if engine else {}) for member in going}
+    incarnations = {
+        member.name: {LIFE: str(member.generation)} | ({ENGINE: engine} if engine else {}) for member in going
+    }
     return [
         set_node_attribute(
-            node.id, OTHER_MANAGER, to_text(transferable_attributes(document, node.id) | lives[node.uname])
+            node.id, OTHER_MANAGER, to_text(transferable_attributes(document, node.id) | incarnations[node.uname])
         )
         for node in nodes(document)
-        if node.uname in lives
+        if node.uname in incarnations
     ]

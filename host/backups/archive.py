@@ -131,16 +131,16 @@ def from_bytes(data: bytes, source: str) -> Backup:
     except (msgspec.MsgspecError, ValueError) as error:
         raise _refused(source, f"is not a cluster backup ({_CONTENTS}: {error})") from None
 
-    def take(name: str, digest: str) -> bytes:
+    def read_member(name: str, digest: str) -> bytes:
         if name not in members:
             raise _refused(source, f"is damaged: {name!r} is missing")
         if _digest(members[name]) != digest:
             raise _refused(source, f"is damaged: the checksum of {name!r} does not match")
         return members.pop(name)
 
-    cib = take(_CIB, contents.cib_sha256)
+    cib = read_member(_CIB, contents.cib_sha256)
     files = tuple(
-        SavedFile(e.place, e.name, take(f"{e.place}/{e.name}", e.sha256), e.mode, e.user, e.group)
+        SavedFile(e.place, e.name, read_member(f"{e.place}/{e.name}", e.sha256), e.mode, e.user, e.group)
         for e in contents.files
     )
     if members:

@@ -9,9 +9,9 @@ import msgspec
 
 from lab.console import is_installed
 from lab.demo.interrupts import Interrupts
-from lab.demo.stage import NamespaceStage
-from lab.demo.story import Demo, DemoSite, play, short
-from lab.loopback import LoopbackStage
+from lab.demo.stage import NamespaceDemo
+from lab.demo.story import Demo, DemoSite, run_demo, short
+from lab.loopback import LoopbackDemo
 from lab.namespaces.lab import available
 from lab.namespaces.node import LabError
 
@@ -26,8 +26,8 @@ def main(interrupts: Interrupts) -> int:
     kept = False
     try:
         interrupts.check()
-        stage = _stage(options, _say(options))
-        story = play(stage, _say(options), interrupts.check)
+        stage = _create_site(options, _progress_printer(options))
+        story = run_demo(stage, _progress_printer(options), interrupts.check)
         interrupts.check()
         sys.stdout.write(as_json(story) + "\n" if options.json else "\n" + as_text(story))
         sys.stdout.flush()
@@ -39,7 +39,7 @@ def main(interrupts: Interrupts) -> int:
     except KeyboardInterrupt:
         return _interrupted()
     except Exception as error:
-        if interrupts.came:  # The same Ctrl-C killed a child command.
+        if interrupts.received:  # The same Ctrl-C killed a child command.
             return _interrupted()
         if not isinstance(error, LabError | TimeoutError):
             raise
@@ -82,7 +82,7 @@ def _options() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def _say(options: argparse.Namespace) -> Callable[[str], None]:
+def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
     def say(line: str) -> None:
         if not options.json:
             sys.stdout.write(line + "\n")
@@ -96,9 +96,9 @@ def _interrupted() -> int:
     return 130
 
 
-def _stage(options: argparse.Namespace, say: Callable[[str], None]) -> DemoSite:
+def _create_site(options: argparse.Namespace, say: Callable[[str], None]) -> DemoSite:
     reason = "requested with --loopback" if options.loopback else available()
-    stage: DemoSite = LoopbackStage(options.example) if reason else NamespaceStage(options.example)
+    stage: DemoSite = LoopbackDemo(options.example) if reason else NamespaceDemo(options.example)
     if reason:
         why = reason if options.loopback else f"network namespaces are unavailable: {reason}"
         say(f"Running on loopback addresses ({why}).")

@@ -12,7 +12,7 @@ class Interrupts:
     """
 
     def __init__(self) -> None:
-        self.came = False
+        self.received = False
         """Whether a signal has been received."""
         self._process = os.getpid()
         signal.signal(signal.SIGINT, self._remember)
@@ -20,9 +20,9 @@ class Interrupts:
 
     def check(self) -> None:
         """Raise KeyboardInterrupt if a signal has been received."""
-        if self.came:
+        if self.received:
             raise KeyboardInterrupt
 
     def _remember(self, number: int, frame: object) -> None:
         # Ignore the signal in a child that a library forked. The child exits soon, and the parent needs its result.
-        self.came = os.getpid() == self._process
+        self.received = os.getpid() == self._process

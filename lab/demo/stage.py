@@ -15,7 +15,7 @@ CLOSED_PORT = 9
 PAGE = "<h1>served from the shared disk</h1>\n"
 
 
-class NamespaceStage:
+class NamespaceDemo:
     """A demo cluster whose nodes have their own namespaces and share a disk on a loop device."""
 
     nodes = NODES
@@ -25,12 +25,12 @@ class NamespaceStage:
         self.left_out: tuple[str, ...] = ()
         self.lab = Lab.create(NODES)
         try:
-            self._lay(example)
+            self._install_example(example)
         except BaseException:
             self.close()
             raise
 
-    def _lay(self, example: Path) -> None:
+    def _install_example(self, example: Path) -> None:
         haresources = (example / "haresources").read_text()
         try:
             haresources = haresources.replace("DEVICE", self.lab.shared_disk(content=PAGE))

@@ -7,7 +7,7 @@ from typing import Protocol
 import msgspec
 
 from ipc.files.node_directories import NodeDirectories
-from lab.observer import Observer, StatusSample
+from lab.observer import StatusRecorder, StatusSample
 from lab.outage import Kind, Recording, outage_after
 from lab.probe import boottime_ms
 
@@ -69,7 +69,7 @@ class Demo(msgspec.Struct, frozen=True):
     moments: tuple[Moment, ...]
 
 
-def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] = lambda: None) -> Demo:
+def run_demo(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] = lambda: None) -> Demo:
     """Run the demo on a prepared cluster. Raises TimeoutError if a step does not complete.
 
     `check` is called at every point where the demo can stop safely, and may raise an exception to stop it.
@@ -80,7 +80,7 @@ def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] 
     stage.boot()
     check()
     probe = stage.probe()
-    observer = Observer(lambda: stage.directories(second), check)
+    observer = StatusRecorder(lambda: stage.directories(second), check)
     try:
         stage.start()
         begun = observer.wait("the service runs", _all_on(first), 0, START_S)
@@ -94,7 +94,7 @@ def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] 
         taken = observer.wait("takeover", _everything_on(second, resources), cause, MOVE_S)
         _wait_answering(probe, taken.at, check)
         moments.append(_moment(stage, f"taken over by {short(second)}", second, taken))
-        takeover = _move("node1 killed", first, second, cause, taken, probe, observer, dead=first)
+        takeover = _measure_move("node1 killed", first, second, cause, taken, probe, observer, dead=first)
         say(
             f"Failover to {short(second)} completed with {takeover.outage_ms} ms of downtime. Restarting "
             f"{short(first)} …"
@@ -105,7 +105,7 @@ def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] 
         returned = observer.wait("failback", _everything_on(first, resources), cause, START_S)
         _wait_answering(probe, returned.at, check)
         moments.append(_moment(stage, f"back on {short(first)}", second, returned))
-        failback = _move("node1 returned", second, first, cause, returned, probe, observer, dead=None)
+        failback = _measure_move("node1 returned", second, first, cause, returned, probe, observer, dead=None)
         say(f"Failback to {short(first)} completed with {failback.outage_ms} ms of downtime.")
         return Demo((takeover, failback), tuple(moments))
     finally:
@@ -142,21 +142,21 @@ def _moment(stage: DemoSite, name: str, node: str, sight: StatusSample) -> Momen
     return Moment(name, dict(sorted(sight.placements.items())), stage.command(node, "crm_mon", "-1"))
 
 
-def _move(
+def _measure_move(
     name: str,
     source: str,
     target: str,
     cause: int,
     done: StatusSample,
     probe: Recording,
-    observer: Observer,
+    observer: StatusRecorder,
     *,
     dead: str | None,
 ) -> Takeover:
     samples = probe.samples()
     page, address = outage_after(samples, "page", cause), outage_after(samples, _address_kind(probe), cause)
     declared = next(
-        (sight.at - cause for sight in observer.sights() if dead and sight.at >= cause and dead not in sight.members),
+        (sight.at - cause for sight in observer.samples() if dead and sight.at >= cause and dead not in sight.members),
         None,
     )
     return Takeover(

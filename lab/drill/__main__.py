@@ -11,12 +11,12 @@ from collections.abc import Iterator
 import msgspec
 
 from cib.errors import CibError
-from lab.drill.messaging import NothingToPlay
+from lab.drill.messaging import CannotSimulate
 from lab.drill.model import ClusterModel
-from lab.drill.runner import play_seed
+from lab.drill.runner import simulate_seed
 from manage.drill.random_messages import Answer, Model, Request, Unplayable
 
-IN_VAIN_MAX = 5
+EMPTY_SEEDS_MAX = 5
 """The drill ends early after this many consecutive seeds without a fault or a finding."""
 _HOUR_MS = 3_600_000
 
@@ -25,17 +25,17 @@ def answers(request: Request) -> Iterator[Answer]:
     """Yield a description of the model, then the result of each seed. The output depends only on the request."""
     try:
         model = ClusterModel(request)
-    except (NothingToPlay, CibError) as error:
+    except (CannotSimulate, CibError) as error:
         yield Unplayable(f"cannot simulate this cluster: {error}")
         return
     yield Model(tuple(model.played), tuple(model.left_out))
     lasted_ms = in_vain = 0
     for seed in itertools.count(request.seed):
-        played = play_seed(model, seed, whole=not request.hours)
+        played = simulate_seed(model, seed, whole=not request.hours)
         yield played
         lasted_ms += played.lasted_ms
         in_vain = 0 if played.faults or played.findings else in_vain + 1
-        if lasted_ms >= request.hours * _HOUR_MS or in_vain == IN_VAIN_MAX:
+        if lasted_ms >= request.hours * _HOUR_MS or in_vain == EMPTY_SEEDS_MAX:
             return
 
 

@@ -15,7 +15,7 @@ from cib.configuration import ConfiguredResource
 _VOLUME_GROUPS = {"LVM-activate": "vgname", "LVM": "volgrpname"}
 
 
-class Need(NamedTuple):
+class Dependency(NamedTuple):
     """A dependency of the resource `user` on the resource `base`."""
 
     user: str
@@ -25,7 +25,7 @@ class Need(NamedTuple):
     why: str
 
 
-def needs_of(resources: Sequence[ConfiguredResource]) -> list[Need]:
+def infer_dependencies(resources: Sequence[ConfiguredResource]) -> list[Dependency]:
     """Return the dependencies of paths on mounted file systems, and of file systems on volume groups or DRBD."""
     mounts: dict[PurePosixPath, list[str]] = {}
     for each in resources:
@@ -40,17 +40,19 @@ def _path(value: str) -> PurePosixPath | None:
     return PurePosixPath(value) if value.startswith("/") and value.strip("/") else None
 
 
-def _on_mounts(user: ConfiguredResource, mounts: dict[PurePosixPath, list[str]]) -> Iterator[Need]:
+def _on_mounts(user: ConfiguredResource, mounts: dict[PurePosixPath, list[str]]) -> Iterator[Dependency]:
     for name, value in user.parameters.items():
         if (path := _path(value)) is None:
             continue
         is_mounted_there = (user.type, name) == ("Filesystem", "directory")
         for above in path.parents if is_mounted_there else (path, *path.parents):
             for base in mounts.get(above, ()):
-                yield Need(user.id, base, False, f"its parameter {name} is a path under {above}, which {base} mounts")
+                yield Dependency(
+                    user.id, base, False, f"its parameter {name} is a path under {above}, which {base} mounts"
+                )
 
 
-def _on_disks(user: ConfiguredResource, disks: list[ConfiguredResource]) -> Iterator[Need]:
+def _on_disks(user: ConfiguredResource, disks: list[ConfiguredResource]) -> Iterator[Dependency]:
     device = user.parameters.get("device", "") if user.type == "Filesystem" else ""
     replicated = [each for each in disks if each.type == "drbd"]
     for base in disks if device else ():
@@ -64,4 +66,4 @@ def _on_disks(user: ConfiguredResource, disks: list[ConfiguredResource]) -> Iter
             is_meant = (mapped or device.startswith(f"/dev/{group}/")) and "lvname" not in base.parameters
             is_meant |= device == f"/dev/{group}/{base.parameters.get('lvname')}"
         if is_meant:
-            yield Need(user.id, base.id, base.type == "drbd", f"its device {device} is provided by {base.id}")
+            yield Dependency(user.id, base.id, base.type == "drbd", f"its device {device} is provided by {base.id}")

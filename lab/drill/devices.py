@@ -89,7 +89,7 @@ class Devices(Power):
         took_ms = self._took_ms(device, target.name)
         duration = int((took_ms or min(FENCING_MS, operation.timeout_ms // 4)) * self._observer.pace())
         if took_ms and duration > operation.timeout_ms:
-            self._observer.too_slow(
+            self._observer.report_timeout(
                 device.id, f"the fencing of {target.name} by {device.id}", took_ms, operation.timeout_ms
             )
             return

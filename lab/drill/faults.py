@@ -65,14 +65,14 @@ class Faults:
         self.in_standby: list[str] = []
         self.any_lasts = False
 
-    def happen(self, kind: str) -> Fault | None:
+    def inject(self, kind: str) -> Fault | None:
         """Inject a fault of a kind from `kinds_for` and add it to the timeline."""
         make: Callable[[], Fault | None] = getattr(self, kind)
         fault = make()
         if fault is not None:
             self.any_lasts |= kind not in _OF_AN_INSTANT
-            self._observer.tell_event(fault.text, is_fault=True)
-            self._observer.stirred_at = self._cluster.world.now
+            self._observer.add_event(fault.text, is_fault=True)
+            self._observer.last_activity_at = self._cluster.world.now
         return fault
 
     def end(self) -> None:
@@ -88,7 +88,7 @@ class Faults:
             else:
                 cluster.boot_later(machine, self._rng.randint(0, 20_000))
         self.end_standby()
-        self._observer.stirred_at = cluster.world.now
+        self._observer.last_activity_at = cluster.world.now
 
     def end_standby(self) -> None:
         """Take the nodes out of standby. The request has no effect without quorum, so it may need repeating."""

@@ -19,7 +19,7 @@ from manage.drill.random_messages import Request
 _PATH = Path("ha.cf")
 
 
-class NothingToPlay(Exception):
+class CannotSimulate(Exception):
     """Raised if the user's cluster cannot be simulated."""
 
 
@@ -28,7 +28,7 @@ def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bo
 
     The configuration files are used only if they name at least one of `members`.
     """
-    config = _own(request, members)
+    config = _parse_own_ha_cf(request, members)
     listed = config.nodes if config is not None else ()
     ring = _parsed(request.corosync_conf) if config and config.engine == "corosync" else None
     if ring is not None:
@@ -36,9 +36,9 @@ def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bo
     source = "ha.cf" if ring is None else "corosync.conf"
     if config is None or not listed or (members and set(listed).isdisjoint(members)):
         if not members:
-            raise NothingToPlay("the configuration has no nodes; add one with 'crm configure node NAME'")
+            raise CannotSimulate("the configuration has no nodes; add one with 'crm configure node NAME'")
         source = "defaults of 'crm cluster init' (no ha.cf for these nodes was found)"
-        config, ring, listed = _usual(members, has_watchdog=counts_on_watchdogs), None, ()
+        config, ring, listed = _default_ha_cf(members, has_watchdog=counts_on_watchdogs), None, ()
     nodes = tuple(sorted({*listed, *members}))
     scenario = Scenario(
         0, nodes, fencing=False, faults=(), keepalive_ms=config.keepalive, warntime_ms=config.warntime,
@@ -52,10 +52,10 @@ def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bo
     if config.watchdog is not None:
         silence_ms = scenario.corosync.timeouts.silence_ms if scenario.corosync else scenario.deadtime_ms
         scenario = replace(scenario, devices=WATCHDOGS, watchdog_ms=watchdog_timeout_ms(silence_ms))
-    return scenario, f"{source}: {', '.join(_said(scenario))}"
+    return scenario, f"{source}: {', '.join(_describe(scenario))}"
 
 
-def unplayed_settings(request: Request, scenario: Scenario) -> list[str]:
+def ignored_settings(request: Request, scenario: Scenario) -> list[str]:
     """Return the quorum settings of corosync.conf that the simulated Corosync ignores."""
     if scenario.corosync is None:
         return []
@@ -74,11 +74,11 @@ def _parsed(text: str) -> corosync_conf.Section:
         root = corosync_conf.parse(text)
         read_timeouts(root)  # rejects values that are not numbers
     except corosync_conf.BadConf as error:
-        raise NothingToPlay(error.at(Path("corosync.conf"))) from None
+        raise CannotSimulate(error.at(Path("corosync.conf"))) from None
     return root
 
 
-def _own(request: Request, members: list[str]) -> HaConfig | None:
+def _parse_own_ha_cf(request: Request, members: list[str]) -> HaConfig | None:
     """Parse ha.cf as one of the members would. Return None if it is missing or belongs to another cluster."""
     if not request.ha_cf:
         return None
@@ -88,11 +88,11 @@ def _own(request: Request, members: list[str]) -> HaConfig | None:
         return None
     read = parse_ha_cf(request.ha_cf, _PATH, local or next(iter(named), ""))
     if read.config is None:
-        raise NothingToPlay("ha.cf has errors; run 'heartbeat check' to list them")
+        raise CannotSimulate("ha.cf has errors; run 'heartbeat check' to list them")
     return read.config
 
 
-def _usual(members: list[str], *, has_watchdog: bool) -> HaConfig:
+def _default_ha_cf(members: list[str], *, has_watchdog: bool) -> HaConfig:
     """Return the ha.cf settings that `crm cluster init` would write for this number of nodes.
 
     Placeholder names are used, because ha.cf rejects some node names that the CIB allows.
@@ -103,7 +103,7 @@ def _usual(members: list[str], *, has_watchdog: bool) -> HaConfig:
     )
     config = parse_ha_cf(text.encode(), _PATH, "n0").config
     if config is None:
-        raise NothingToPlay(f"{len(members)} nodes exceed the maximum cluster size")
+        raise CannotSimulate(f"{len(members)} nodes exceed the maximum cluster size")
     return config
 
 
@@ -125,7 +125,7 @@ def _ring(root: corosync_conf.Section, nodes: tuple[str, ...]) -> CorosyncConf:
     )
 
 
-def _said(scenario: Scenario) -> list[str]:
+def _describe(scenario: Scenario) -> list[str]:
     ring = scenario.corosync
     if ring is not None:
         words = [f"token {ring.token_ms / 1000:g} s", f"quorum {ring.options}"]

@@ -15,8 +15,8 @@ from cib.values.attribute_names import base_name, promotion_score_name
 from cib.values.scalars import boolean_or, leading_integer, score_or
 from crmd.incidents.operation_timings import newest
 from crmd.recorded.fencer_adapter import devices_of
-from lab.drill.dependencies import Need, needs_of
-from lab.drill.messaging import NothingToPlay, scenario_of, unplayed_settings
+from lab.drill.dependencies import Dependency, infer_dependencies
+from lab.drill.messaging import CannotSimulate, ignored_settings, scenario_of
 from lrmd.messages import inner_name
 from manage.drill.evidence import operations_in_status
 from manage.drill.forecast import abbreviated_list
@@ -43,7 +43,7 @@ def configured_name(resource: str) -> str:
 
 
 class ClusterModel:
-    """The description of a user's cluster that all seeds share. Raises `NothingToPlay` or `CibError`."""
+    """The description of a user's cluster that all seeds share. Raises `CannotSimulate` or `CibError`."""
 
     def __init__(self, request: Request) -> None:
         self.now = request.now
@@ -78,7 +78,7 @@ class ClusterModel:
         self.primitives = {each.base_id: each for each in every if not (each.is_fence_device or each.is_connection)}
         """The primitives by id. One instance represents each cloned primitive."""
         if not self.primitives:
-            raise NothingToPlay(
+            raise CannotSimulate(
                 "the configuration has no resources other than fence devices and remote node connections"
             )
         self.in_standby = {node.name for node in cluster.nodes if node.standby}
@@ -86,19 +86,19 @@ class ClusterModel:
         self.unjudged: set[str] = set()
         """The primitives whose placement depends on node attributes that are not simulated."""
         configured = [each for each in configuration.resources(document) if each.id in self.primitives]
-        self._speak_for_agents(root, cluster, configured)
-        self.needs: dict[str, list[Need]] = {}
+        self._set_agent_attributes(root, cluster, configured)
+        self.needs: dict[str, list[Dependency]] = {}
         """The inferred dependencies, each listed under both of its resources."""
-        for need in needs_of([each for each in configured if not _is_in_a_bundle(self.primitives[each.id])]):
+        for need in infer_dependencies([each for each in configured if not _is_in_a_bundle(self.primitives[each.id])]):
             self.needs.setdefault(need.user, []).append(need)
             self.needs.setdefault(need.base, []).append(need)
         self._on_fail: dict[str, set[str]] = {}
         """The on-fail values in operation meta attributes, by resource. The defaults have the empty key."""
         for pair in root.iterfind("configuration//nvpair[@name='on-fail']"):
             self._on_fail.setdefault("".join(_concerned(pair)), set()).add(pair.get("value", ""))
-        self.content = _without_past(root)
+        self.content = _without_status(root)
         self.played = [f"{len(scenario.nodes)} nodes; {source}", self._about_times()]
-        self.left_out += [*self._not_as_it_is(root), *unplayed_settings(request, scenario)]
+        self.left_out += [*self._simplifications(root), *ignored_settings(request, scenario)]
 
     def read(self, document: Document) -> Cluster:
         """Unpack a CIB into the scheduler's cluster model."""
@@ -140,7 +140,9 @@ class ClusterModel:
             if each.get("ticket") in granted and (parent := each.getparent()) is not None:
                 parent.remove(each)
 
-    def _speak_for_agents(self, root: Element, cluster: Cluster, all_: list[configuration.ConfiguredResource]) -> None:
+    def _set_agent_attributes(
+        self, root: Element, cluster: Cluster, all_: list[configuration.ConfiguredResource]
+    ) -> None:
         """Configure the node attributes that agents would set if all replicas were in sync and all networks were up."""
         known = dict(_of_sound_networks(all_))
         for name, part in self.primitives.items():
@@ -173,7 +175,7 @@ class ClusterModel:
         )
         return seen + (f"; about one second is assumed for {abbreviated_list(unseen)}" if unseen else "")
 
-    def _not_as_it_is(self, root: Element) -> Iterator[str]:
+    def _simplifications(self, root: Element) -> Iterator[str]:
         if names := [name for name, each in self.primitives.items() if each.top().settings.promotable]:
             yield f"replication: every instance of {abbreviated_list(names)} is assumed to be in sync and promotable"
         if names := [name for name, each in self.primitives.items() if each.type in ("ping", "pingd", "ethmonitor")]:
@@ -249,7 +251,7 @@ def _configure(node: Element, number: int, values: dict[str, str]) -> None:
         etree.SubElement(block, "nvpair", id=f"drill-said-{number}-{place}", name=name, value=value)
 
 
-def _without_past(root: Element) -> bytes:
+def _without_status(root: Element) -> bytes:
     for name in _OF_ITS_PAST:
         root.attrib.pop(name, None)
     root.attrib.update({"admin_epoch": "0", "epoch": "1", "num_updates": "0"})

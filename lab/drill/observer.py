@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from crmd.events import Scheduled
 from ipc.log.record import Note
-from lab.drill.dependencies import Need
+from lab.drill.dependencies import Dependency
 from lab.drill.model import SWITCH_NOTHING, ClusterModel, configured_name
 from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
@@ -26,20 +26,20 @@ UNSEEN_MS = (200, 1_500)
 REPEATED_MAX = 20
 """The number of times that one operation may repeat after a fault before the cluster is considered to loop."""
 FENCED_MAX = 5
-DEEDS = {
+ACTION_VERBS = {
     "start": "starts", "stop": "stops", "promote": "promotes", "demote": "demotes",
     "migrate_to": "begins to migrate", "migrate_from": "completes the migration of",
 }  # fmt: skip
-_TOLD = frozenset({
+_TIMELINE_EVENTS = frozenset({
     "peer.lost", "fence.ordered", "fence.attempt_failed", "fence.own_reset", "fence.failed", "self-stop.begin",
     "remote.lost", "remote.sought", "guest.down", "machine.empties", "operation.failed", "quorum.changed",
 })  # fmt: skip
 """The log events that are included in a finding's timeline."""
-_STIRRING = frozenset({"view.installed", "dc.elected", "remote.joined"})
+_ACTIVITY_EVENTS = frozenset({"view.installed", "dc.elected", "remote.joined"})
 _FENCING = "set up fencing with 'crm cluster fence-setup'"
 
 
-class Deed(NamedTuple):
+class AgentAction(NamedTuple):
     """An operation that a resource agent has begun."""
 
     task: str
@@ -59,15 +59,15 @@ class DrillObserver(Observer):
     def begin_episode(self) -> None:
         """Start a new timeline and reset the state of the previous episode."""
         self.began = self.world.now
-        self.stirred_at: int = self.world.now
+        self.last_activity_at: int = self.world.now
         self.chain: list[Event] = []
         self.chains.append(self.chain)
-        self.deeds: list[Deed] = []
+        self.actions: list[AgentAction] = []
         self.booted_at: dict[str, int] = {}
         self.is_busy = False
-        self.is_spoilt = False
+        self.has_root_cause = False
         """Whether a problem was found that would explain any later problem of this episode."""
-        self.is_restless = False
+        self.is_looping = False
         self.without_quorum: set[str] = set()
         """The nodes that ran the scheduler without quorum."""
         self.to_fail: set[tuple[str, str]] = set()
@@ -79,20 +79,20 @@ class DrillObserver(Observer):
 
     # Timeline and findings
 
-    def tell_event(self, text: str, resource: str = "", *, is_fault: bool = False) -> None:
+    def add_event(self, text: str, resource: str = "", *, is_fault: bool = False) -> None:
         """Append an event to the current episode's timeline."""
         self.chain.append(Event(self.world.now - self.began, text, resource, is_fault))
 
-    def find(self, kind: Kind, cause: str, subject: str, text: str, *mends: str, about: str = "") -> None:
+    def add_finding(self, kind: Kind, cause: str, subject: str, text: str, *mends: str, about: str = "") -> None:
         """Record a finding unless it repeats or follows from an earlier one.
 
         If `about` names a primitive, the finding's timeline omits unrelated resources.
         """
-        if self.is_spoilt or any((kind, cause, subject) == (e.kind, e.cause, e.subject) for e in self.findings):
+        if self.has_root_cause or any((kind, cause, subject) == (e.kind, e.cause, e.subject) for e in self.findings):
             return
-        self.findings.append(Finding(kind, cause, subject, text, mends, self.chain_of(about)))
+        self.findings.append(Finding(kind, cause, subject, text, mends, self.timeline_of(about)))
 
-    def chain_of(self, name: str) -> tuple[Event, ...]:
+    def timeline_of(self, name: str) -> tuple[Event, ...]:
         """Return the episode's timeline without the events of resources that are unrelated to `name`."""
         if name not in self.model.primitives:
             return tuple(self.chain)
@@ -101,16 +101,16 @@ class DrillObserver(Observer):
 
     def on_log(self, process: ProcessView, note: Note) -> None:
         """Add a daemon's log record to the timeline if it is relevant."""
-        if note.event in _STIRRING and self._counted(note.event, process.node) <= REPEATED_MAX:
-            self.stirred_at = self.world.now
-        if note.event not in _TOLD or (note.event == "quorum.changed" and note.fields["quorate"]):
+        if note.event in _ACTIVITY_EVENTS and self._counted(note.event, process.node) <= REPEATED_MAX:
+            self.last_activity_at = self.world.now
+        if note.event not in _TIMELINE_EVENTS or (note.event == "quorum.changed" and note.fields["quorate"]):
             return
         text = f"{process.node}: {note.text}"
         if note.event == "quorum.changed":
             text = f"{process.node} has no quorum"
         is_news = self._counted(text) <= 2 and (note.event != "peer.lost" or self._counted(note.text) == 1)
         if is_news and len(self.chains) > 1:
-            self.tell_event(text, configured_name(str(note.fields.get("resource", ""))))
+            self.add_event(text, configured_name(str(note.fields.get("resource", ""))))
 
     def on_schedule(self, node: str, answer: Scheduled) -> None:
         """Record whether a node ran the scheduler without quorum."""
@@ -124,12 +124,12 @@ class DrillObserver(Observer):
         if who in self.cluster.remotes and self.cluster.remotes[who].launcher:
             return
         if machine.powered and machine.boots > 1:
-            self.tell_event(f"{who} has booted")
+            self.add_event(f"{who} has booted")
             self.booted_at[who] = self.world.now
             if self._counted("boot", who) <= FENCED_MAX:
-                self.stirred_at = self.world.now
+                self.last_activity_at = self.world.now
         elif not machine.powered and self.cluster.power.has_power(who):
-            self.tell_event(f"{who} resets itself: {reason}")
+            self.add_event(f"{who} resets itself: {reason}")
 
     def _counted(self, *what: str) -> int:
         self._counts[what] += 1
@@ -144,7 +144,7 @@ class DrillObserver(Observer):
     def begin_operation(self, node: str, operation: Operation) -> AgentFault | None:
         """Check an operation that is about to begin, and return its simulated duration and outcome."""
         name, task = configured_name(operation.resource), operation.action
-        if task not in DEEDS or name not in self.model.primitives:
+        if task not in ACTION_VERBS or name not in self.model.primitives:
             return None
         machine = self.cluster.all_machines[node]
         took_ms = self.model.took_ms(name, inner_name(operation.resource)[1] or node, task)
@@ -155,24 +155,24 @@ class DrillObserver(Observer):
         usual_ms = min(self.world.rng.randint(*UNSEEN_MS), operation.timeout_ms // 4) if took_ms is None else took_ms
         duration = int(usual_ms * self.pace())
         how = f", which fails after {_time(duration)}" if fails else f" ({_time(duration)})"
-        self.tell_event(f"{node} {DEEDS[task]} {name}{how}", name)
-        self.deeds.append(Deed(task, name, node))
-        self.stirred_at = self.world.now
+        self.add_event(f"{node} {ACTION_VERBS[task]} {name}{how}", name)
+        self.actions.append(AgentAction(task, name, node))
+        self.last_activity_at = self.world.now
         if task in ("start", "promote"):
-            self._look_elsewhere(machine, operation)
+            self._check_single_active(machine, operation)
         for need in self.model.needs.get(name, ()):
-            self._look_at(need, machine, name, task)
+            self._check_dependency(need, machine, name, task)
         if took_ms is not None and duration >= operation.timeout_ms:
             self._stop_failed.add((node, name))
-            self.too_slow(name, f"the {task} of {name}", took_ms, operation.timeout_ms, task)
+            self.report_timeout(name, f"the {task} of {name}", took_ms, operation.timeout_ms, task)
         if self._counted(task, operation.resource, node) > REPEATED_MAX:
-            self._is_restless(name, f"{node} {DEEDS[task]} {name} repeatedly", about=name)
+            self._report_loop(name, f"{node} {ACTION_VERBS[task]} {name} repeatedly", about=name)
         if fails:
             self.to_fail.remove((task, name))
             self._stop_failed.add((node, name))
         return AgentFault("fail" if fails else "slow", 1, lasts_ms=duration)
 
-    def too_slow(self, name: str, what: str, took_ms: int, timeout_ms: int, task: str = "") -> None:
+    def report_timeout(self, name: str, what: str, took_ms: int, timeout_ms: int, task: str = "") -> None:
         """Report that an operation will time out. `task` is the resource action, or empty for a fence device."""
         when = (
             "on a busy machine"
@@ -183,22 +183,22 @@ class DrillObserver(Observer):
         )
         then = {"stop": "; a failed stop causes the node to be fenced" * self.scenario.fencing}.get(task, "")
         ended = f"{what} times out after {_time(timeout_ms)}"
-        self.world.after(timeout_ms, lambda: self.tell_event(ended, name if task else ""))
+        self.world.after(timeout_ms, lambda: self.add_event(ended, name if task else ""))
         enough = f"{-(-took_ms * 3 // 10_000) * 10}s"
         mend = (
             (f"set 'op {task} timeout={enough}' for {name}") if task else f"set pcmk_reboot_timeout={enough} for {name}"
         )
         text = f"{what} times out {when}: it last took {_time(took_ms)}, and its timeout is {_time(timeout_ms)}{then}"
-        self.find("timeout", f"{name} {task}", name, text, mend, about=name if task else "")
-        self.is_spoilt = True
+        self.add_finding("timeout", f"{name} {task}", name, text, mend, about=name if task else "")
+        self.has_root_cause = True
 
-    def _is_restless(self, subject: str, text: str, about: str = "") -> None:
-        self.find(
+    def _report_loop(self, subject: str, text: str, about: str = "") -> None:
+        self.add_finding(
             "restless", self.model.tied_to(about), subject, f"the cluster does not stabilise: {text}", about=about
         )
-        self.is_spoilt = self.is_restless = True
+        self.has_root_cause = self.is_looping = True
 
-    def _look_elsewhere(self, here: SimulatedMachine, operation: Operation) -> None:
+    def _check_single_active(self, here: SimulatedMachine, operation: Operation) -> None:
         """Report a finding if the resource that is being started or promoted already has that role elsewhere."""
         name = configured_name(operation.resource)
         part = self.model.primitives[name]
@@ -213,7 +213,7 @@ class DrillObserver(Observer):
             cause, why, mend = self._why_twice(name, holders[0])
             role = "is promoted" if operation.action == "promote" else "runs"
             text = f"{name} {role} on {holders[0].name} and {here.name} at the same time: {why}"
-            self.find("twice", cause, name, text, *filter(None, [mend]), about=name)
+            self.add_finding("twice", cause, name, text, *filter(None, [mend]), about=name)
 
     def _why_twice(self, name: str, other: SimulatedMachine) -> tuple[str, str, str]:
         """Return the cause code, the explanation and the advice for a resource that is active on two nodes."""
@@ -248,7 +248,7 @@ class DrillObserver(Observer):
             return "startup-fencing", why, "run 'crm configure property startup-fencing=true'"
         return "unfenced", f"{other.name} was not fenced first", ""
 
-    def _look_at(self, need: Need, machine: SimulatedMachine, name: str, task: str) -> None:
+    def _check_dependency(self, need: Dependency, machine: SimulatedMachine, name: str, task: str) -> None:
         """Report a finding if an operation violates the order that a dependency between two resources requires."""
         resources = machine.resources
         rise, fall = ("promote", "demote") if need.promoted else ("start", "stop")
@@ -261,7 +261,7 @@ class DrillObserver(Observer):
         ):
             text = f"{need.user} is started on {machine.name} before {base} there"
         elif (name, task) == (need.base, fall) and is_used and need.base in running:
-            text = f"{machine.name} {DEEDS[fall]} {need.base} while {need.user} is still running"
+            text = f"{machine.name} {ACTION_VERBS[fall]} {need.base} while {need.user} is still running"
         else:
             return
         first, then = (self._ordered_as(each) for each in (need.base, need.user))
@@ -269,7 +269,9 @@ class DrillObserver(Observer):
         mend = f"run 'crm configure order {need.base}-before-{need.user} Mandatory: {first}'"
         if self.model.primitives[need.base].parent is self.model.primitives[need.user].parent is not None:
             mend = f"put {need.base} before {need.user} in their group"
-        self.find("order", f"{need.user} {need.base}", need.user, f"{text}, but {need.why}", mend, about=need.user)
+        self.add_finding(
+            "order", f"{need.user} {need.base}", need.user, f"{text}, but {need.why}", mend, about=need.user
+        )
 
     def _ordered_as(self, name: str) -> str:
         """Return the id to use for a primitive in an order constraint: its clone's id if it is cloned."""
@@ -280,8 +282,8 @@ class DrillObserver(Observer):
 
     def fenced(self, target: SimulatedMachine, by: SimulatedMachine, device: Device) -> None:
         """Record that a device is powering off `target`, and check for fence races and fencing loops."""
-        self.tell_event(f"{device.id} powers off {target.name} at the request of {by.name}")
-        self.stirred_at = self.world.now
+        self.add_event(f"{device.id} powers off {target.name} at the request of {by.name}")
+        self.last_activity_at = self.world.now
         if not target.powered:
             return
         self._fenced_by[target.name] = by.name, target.boots
@@ -294,15 +296,15 @@ class DrillObserver(Observer):
             )
             if len(self.cluster.machines) > 2 and self.scenario.no_quorum_policy == "ignore":
                 mend = "allow only a partition with quorum to fence: run 'crm configure property no-quorum-policy=stop'"
-            self.find("both fenced", "", first, text, mend)
-            self.is_spoilt = True
+            self.add_finding("both fenced", "", first, text, mend)
+            self.has_root_cause = True
         if self._counted("fenced", target.name) > FENCED_MAX:
-            self._is_restless(target.name, f"{target.name} is fenced repeatedly")
+            self._report_loop(target.name, f"{target.name} is fenced repeatedly")
 
     def on_reset_assumed(self, node: str) -> None:
         """Record that the cluster assumes a node's watchdog has reset it."""
-        self.tell_event(f"{node} is assumed to have been reset by its watchdog")
-        self.stirred_at = self.world.now
+        self.add_event(f"{node} is assumed to have been reset by its watchdog")
+        self.last_activity_at = self.world.now
 
 
 def _time(milliseconds: int) -> str:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from lab.drill.devices import Devices
 from lab.drill.faults import OF_AGENTS, Fault, Faults, kinds_for
 from lab.drill.model import ClusterModel, configured_name
-from lab.drill.observer import DEEDS, Deed, DrillObserver
+from lab.drill.observer import ACTION_VERBS, AgentAction, DrillObserver
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.machine import SimulatedMachine
@@ -36,20 +36,20 @@ from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
 EPISODES = 3
-LOOK_MS = 500
+POLL_MS = 500
 QUIET_MS = 5_000
 """How long a cluster must be inactive to be considered stable, in addition to the timeouts in ha.cf."""
 PATIENCE_MS = 600_000
 """How long a service may be down without any recovery action, in addition to the configured timeouts."""
 EXPIRY_AWAITED_MS = 3_600_000
-PLACES_TOLD = 12
+LOCATIONS_SHOWN = 12
 _OF_THE_FAULT = frozenset({"no-usable-node", "offline", "standby", "shutdown", "unclean", "unclean-fenced", "absent"})
 _FAILURES = frozenset({"migration-threshold", "failed-there"})
 _OF_SPARE_INSTANCES = ("clone-max", "clone-surplus", "clone-taken")
 """These three collections contain kinds of placement reasons from the scheduler."""
 
 
-def play_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Played:
+def simulate_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Played:
     """Simulate one seed. With `whole`, the result includes the complete timeline of every episode."""
     scenario = dataclasses.replace(model.scenario, seed=seed, is_known_safe=False)
     make_cluster = SimulatedCluster if scenario.corosync is None else CorosyncCluster
@@ -60,27 +60,29 @@ def play_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Played:
     cluster.observers.append(observer)
     cluster.agent_behaviour = observer.begin_operation
     cluster.power = devices = Devices(observer)
-    course = _Course(observer, devices, seed)
+    course = _SeedRun(observer, devices, seed)
     try:
-        course.play()
+        course.run()
     except Exception as error:
         # An exception in a core would crash its daemon. Here it ends the seed and is reported as a finding.
         text = (
             "internal error in Pacekeeper or its simulator (not a configuration problem): "
             f"{type(error).__name__}: {error}"
         )
-        observer.is_spoilt = False
+        observer.has_root_cause = False
         cause = f"{type(error).__name__} {getattr(error, 'number', '')}"
-        observer.find(
+        observer.add_finding(
             "defect", cause, "", text, "please report this bug, and include the seed and the output of 'crm report'"
         )
     # A timeout is reported in advance, so extend its timeline to show the consequences.
-    findings = (replace(e, chain=observer.chain_of(e.subject)) if e.kind == "timeout" else e for e in observer.findings)
+    findings = (
+        replace(e, chain=observer.timeline_of(e.subject)) if e.kind == "timeout" else e for e in observer.findings
+    )
     chains = tuple(map(tuple, observer.chains)) if whole else ()
     return Played(seed, observer.world.now, tuple(course.kinds), tuple(findings), course.absent, chains)
 
 
-class _Course:
+class _SeedRun:
     """The run of one drill seed.
 
     Faults and delays use separate random generators, so a seed keeps its faults when durations change.
@@ -100,12 +102,12 @@ class _Course:
         self._patience_ms = PATIENCE_MS + self._quiet_ms + scenario.initdead_ms + options.stonith_timeout_ms
         self._patience_ms += min(expiry_ms, EXPIRY_AWAITED_MS)
 
-    def play(self) -> None:
+    def run(self) -> None:
         """Run the episodes, stopping early if a finding leaves the cluster damaged."""
         self._start()
         kinds = kinds_for(self._model)
         for number in range(EPISODES):
-            if self._observer.is_spoilt or not self._services:
+            if self._observer.has_root_cause or not self._services:
                 break
             rng = random.Random(f"episode {number} of {self._seed}")
             # The first episodes of consecutive seeds cycle through all fault kinds, so that each is tried alone.
@@ -113,15 +115,15 @@ class _Course:
                 rng, kinds, rng.choice(kinds) if number else kinds[self._seed % len(kinds)], is_plain=not number
             )
         if any(each.kind == "timeout" for each in self._observer.findings):
-            self._rest(is_patient=False)
+            self._run_until_stable(is_patient=False)
 
     def _start(self) -> None:
         cluster = self._cluster
-        self._observer.tell_event("all nodes are powered on")
+        self._observer.add_event("all nodes are powered on")
         cluster.arbiter.start()
         for machine in cluster.all_machines.values():
             self._world.after(self._world.rng.randint(0, 2_000), machine.power_on)
-        self._rest(cluster.scenario.initdead_ms + self._model.options.dc_deadtime_ms)
+        self._run_until_stable(cluster.scenario.initdead_ms + self._model.options.dc_deadtime_ms)
         outcome = self._decision()
         if outcome is None:
             self.absent = dict.fromkeys(self._model.primitives, "the nodes do not form a cluster")
@@ -136,13 +138,13 @@ class _Course:
     def _episode(self, rng: random.Random, kinds: list[str], kind: str, *, is_plain: bool) -> None:
         faults = Faults(self._observer, self._devices, rng)
         self._observer.begin_episode()
-        self._tell_places()
+        self._record_locations()
         is_busy, twist = rng.random() < 1 / 3, "" if is_plain else rng.choice(("", "second", "second", "short"))
         soon_ms = rng.randint(0, rng.choice((1, 3)) * self._quiet_ms)
         if is_busy:
             self._observer.is_busy = True
-            self._observer.tell_event("the nodes are under load: operations take up to twice as long")
-        fault = faults.happen(kind)
+            self._observer.add_event("the nodes are under load: operations take up to twice as long")
+        fault = faults.inject(kind)
         if fault is None:
             self._observer.chains.pop()
             return
@@ -154,67 +156,67 @@ class _Course:
             self._run(soon_ms)
         if twist == "second":
             second = rng.choice([each for each in kinds if each not in OF_AGENTS])
-            self.kinds += [second] * (faults.happen(second) is not None)
-            self._rest(rng.randint(0, 60_000), is_patient=False)
+            self.kinds += [second] * (faults.inject(second) is not None)
+            self._run_until_stable(rng.randint(0, 60_000), is_patient=False)
         elif not twist:
-            self._rest(max(fault.noticed_ms, rng.randint(0, 60_000)), is_patient=fault.is_survived)
+            self._run_until_stable(max(fault.noticed_ms, rng.randint(0, 60_000)), is_patient=fault.is_survived)
             if fault.is_survived:
-                self._judge(f"when {fault.text}")
-        if not self._observer.is_spoilt:
+                self._check_services(f"when {fault.text}")
+        if not self._observer.has_root_cause:
             self._recover(faults, fault, is_alone=not twist)
 
     def _recover(self, faults: Faults, fault: Fault, *, is_alone: bool) -> None:
         cluster = self._cluster
         if faults.any_lasts:
-            self._observer.tell_event(
+            self._observer.add_event(
                 "all faults are repaired: every node is powered on and online, and the network works"
             )
-        before = len(self._observer.deeds)
+        before = len(self._observer.actions)
         self._observer.without_quorum.clear()
         faults.end()
         if faults.in_standby:
-            self._rest(is_patient=False)
+            self._run_until_stable(is_patient=False)
             faults.end_standby()
-        self._rest(max(0, self._observer.began + fault.noticed_ms - self._world.now))
-        self._judge("after all faults are repaired")
+        self._run_until_stable(max(0, self._observer.began + fault.noticed_ms - self._world.now))
+        self._check_services("after all faults are repaired")
         # The simulated quorum device may withdraw its vote briefly. The configuration is not to blame for that.
         if is_alone and fault.node and self._observer.without_quorum <= {fault.node}:
-            self._judge_restarts(self._observer.deeds[before:], fault.node)
-        if not self._observer.is_spoilt and self._has_failures():
-            self._observer.tell_event("an administrator cleans up the failures")
+            self._check_restarts(self._observer.actions[before:], fault.node)
+        if not self._observer.has_root_cause and self._has_failures():
+            self._observer.add_event("an administrator cleans up the failures")
             cluster.clients.cleanup()
-            self._rest()
-            self._judge("after all faults are repaired and all failures are cleaned up")
+            self._run_until_stable()
+            self._check_services("after all faults are repaired and all failures are cleaned up")
 
     # Waiting
 
     def _run(self, duration_ms: int) -> None:
         end = self._world.now + duration_ms
-        while self._world.now < end and not self._observer.is_restless:
-            self._world.run(min(end, self._world.now + LOOK_MS))
+        while self._world.now < end and not self._observer.is_looping:
+            self._world.run(min(end, self._world.now + POLL_MS))
 
-    def _rest(self, at_least_ms: int = 0, *, is_patient: bool = True) -> None:
+    def _run_until_stable(self, at_least_ms: int = 0, *, is_patient: bool = True) -> None:
         """Run until the cluster is stable. With `is_patient`, wait much longer while a service is still down."""
         world = self._world
         self._run(at_least_ms)
-        self._observer.stirred_at = max(self._observer.stirred_at, world.now - self._quiet_ms // 2)
-        while not self._observer.is_restless:
-            self._run(LOOK_MS)
-            quiet_ms = world.now - self._observer.stirred_at
+        self._observer.last_activity_at = max(self._observer.last_activity_at, world.now - self._quiet_ms // 2)
+        while not self._observer.is_looping:
+            self._run(POLL_MS)
+            quiet_ms = world.now - self._observer.last_activity_at
             if self._is_at_work():
-                self._observer.stirred_at = world.now
+                self._observer.last_activity_at = world.now
             elif quiet_ms >= self._patience_ms or (quiet_ms >= self._quiet_ms and not (is_patient and self._waits())):
                 return
 
     def _is_at_work(self) -> bool:
         awake = (each for each in self._cluster.all_machines.values() if not each.paused)
         runs = (run for each in awake for run in each.resources.executions.values())
-        return bool(self._devices.at_work) or any(run.operation.action in DEEDS for run in runs)
+        return bool(self._devices.at_work) or any(run.operation.action in ACTION_VERBS for run in runs)
 
     def _waits(self) -> bool:
         """Return whether a node is still booting, the DC is still busy, or a service is still down."""
         cluster = self._cluster
-        if self._observer.is_spoilt:
+        if self._observer.has_root_cause:
             return False
         machines = [*cluster.machines.values(), *(each for each in cluster.remotes.values() if not each.launcher)]
         if any(not each.powered and cluster.power.has_power(each.name) for each in machines):
@@ -248,11 +250,11 @@ class _Course:
     def _missing(self, service: Service) -> ServicePart | None:
         return next((part for part in service.parts if not self._places(part)), None)
 
-    def _tell_places(self) -> None:
-        for service in self._services[:PLACES_TOLD]:
+    def _record_locations(self) -> None:
+        for service in self._services[:LOCATIONS_SHOWN]:
             part = service.parts[0]
             role = "is promoted" if part.promoted else "runs"
-            self._observer.tell_event(
+            self._observer.add_event(
                 f"{service.name} {role} on {abbreviated_list(self._places(part)) or 'no node'}", part.name
             )
 
@@ -276,19 +278,19 @@ class _Course:
 
     # Findings
 
-    def _judge(self, when: str) -> None:
+    def _check_services(self, when: str) -> None:
         down = [(each, part) for each in self._judged() if (part := self._missing(each)) is not None]
-        if not down or self._observer.is_spoilt:
+        if not down or self._observer.has_root_cause:
             return
         outcome = self._decision()
-        minutes = (self._world.now - self._observer.stirred_at) // 60_000
-        self._observer.tell_event(f"no resource has been started for {human_duration(minutes * 60)}")
+        minutes = (self._world.now - self._observer.last_activity_at) // 60_000
+        self._observer.add_event(f"no resource has been started for {human_duration(minutes * 60)}")
         for service, part in down:
             cause, why, mends = self._why_down(part, outcome)
-            self._observer.find(
+            self._observer.add_finding(
                 "down", cause, service.name, f"{service.name} stays down {when}: {why}", *mends, about=part.name
             )
-        self._observer.is_spoilt = True
+        self._observer.has_root_cause = True
 
     def _why_down(self, part: ServicePart, outcome: Outcome | None) -> tuple[str, str, list[str]]:
         """Return the cause code, the explanation and the advice for a resource that stays down."""
@@ -316,10 +318,10 @@ class _Course:
             if causes:
                 lasting = [each for each in causes if each.kind not in _OF_THE_FAULT]
                 cause = " ".join(sorted({each.kind for each in lasting}))
-                return cause, describe_causes(replace(view, causes=causes)), self._mends(replace(view, causes=lasting))
+                return cause, describe_causes(replace(view, causes=causes)), self._advice(replace(view, causes=lasting))
         return "unknown", f"{part.name} is assigned to a node, but its start is waiting for another action", []
 
-    def _mends(self, view: PartView) -> list[str]:
+    def _advice(self, view: PartView) -> list[str]:
         """Return configuration changes that would prevent the outage.
 
         A cleanup is omitted because it helps only once.
@@ -336,20 +338,20 @@ class _Course:
 
     def _unwatched(self, fault: Fault) -> None:
         name = fault.unwatched
-        before = len(self._observer.deeds)
-        self._rest(60_000, is_patient=False)
-        if all(deed.name != name for deed in self._observer.deeds[before:]):
+        before = len(self._observer.actions)
+        self._run_until_stable(60_000, is_patient=False)
+        if all(deed.name != name for deed in self._observer.actions[before:]):
             is_promotable = self._model.primitives[name].top().settings.promotable
             mend = (
                 f"add 'op monitor interval=10s' to {name}"
                 + (", and a second monitor with role=Promoted and a different interval") * is_promotable
             )
-            self._observer.find(
+            self._observer.add_finding(
                 "unnoticed", "", name, f"{fault.text}, and no monitor detects the failure", mend, about=name
             )
-        self._observer.is_spoilt = True
+        self._observer.has_root_cause = True
 
-    def _judge_restarts(self, deeds: list[Deed], back: str) -> None:
+    def _check_restarts(self, deeds: list[AgentAction], back: str) -> None:
         """Report resources that restarted in place when the node `back` rejoined, although no related
         resource moved.
         """
@@ -366,4 +368,4 @@ class _Course:
                 top = self._model.primitives[deed.name].top()
                 is_whole = top.kind == CLONE and not top.settings.interleave
                 mends = [f"run 'crm resource meta {top.id} set interleave true'"] * is_whole
-                self._observer.find("restart", tied, deed.name, text, *mends, about=deed.name)
+                self._observer.add_finding("restart", tied, deed.name, text, *mends, about=deed.name)

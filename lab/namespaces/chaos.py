@@ -65,7 +65,7 @@ class Chaos:
         """The names of the cluster options whose change was reported as successful."""
         self.history: list[str] = []
 
-    def harm(self, faults: int) -> None:
+    def inject_faults(self, faults: int) -> None:
         """Inject the given number of faults, up to two seconds apart and sometimes simultaneously."""
         done = 0
         while done < faults:
@@ -80,7 +80,7 @@ class Chaos:
             if self._rng.random() < 0.7:
                 self._later.wait(self._rng.uniform(0.05, 2.0))
 
-    def make_good(self) -> None:
+    def repair_all(self) -> None:
         """Repair all faults, wait for pending commands, and start every node that is down.
 
         Raises LabError if a command still hangs after the repair.

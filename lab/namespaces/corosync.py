@@ -71,7 +71,7 @@ def missing() -> str:
     return "" if shutil.which("corosync", path="/usr/sbin") else "the command corosync (package corosync) is missing"
 
 
-def lay(node: Node, ha_cf: str, nodes: Mapping[str, Node], options: CorosyncOptions) -> str:
+def write_files(node: Node, ha_cf: str, nodes: Mapping[str, Node], options: CorosyncOptions) -> str:
     """Write a node's Corosync files and return `ha_cf` adapted to Corosync.
 
     The node list contains the nodes that ha.cf names, or all of `nodes` if it names none.

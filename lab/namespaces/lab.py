@@ -30,7 +30,7 @@ from heartbeat.messages import Engine
 from lab import console
 from lab.namespaces import corosync
 from lab.namespaces.fencing import NoAnswer, PowerSwitch
-from lab.namespaces.last_words import last_words
+from lab.namespaces.last_words import collect_diagnostics
 from lab.namespaces.lifeline import Lifeline
 from lab.namespaces.network import Bridge
 from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node, WaitTimeout
@@ -157,7 +157,7 @@ class Lab:
 
     def console(self, name: str) -> str:
         """Start the web console on all running nodes and return a login URL for the named node."""
-        return console.on_all(self.nodes[name], self.nodes.values())
+        return console.start_on_all_nodes(self.nodes[name], self.nodes.values())
 
     def write_kept(self) -> None:
         """Let the lab outlive this process, and save the state that `take_over` needs."""
@@ -242,7 +242,7 @@ class Lab:
     def write_node_files(self, node: Node, ha_cf: str, authkeys: str, haresources: str | None = None) -> None:
         """Write ha.cf, authkeys and optionally haresources on one node, plus Corosync's files if it is the stack."""
         if self.engine == "corosync":
-            ha_cf = corosync.lay(node, ha_cf, self.nodes, self.corosync)
+            ha_cf = corosync.write_files(node, ha_cf, self.nodes, self.corosync)
         config = node.file("/etc/ha.d")
         config.mkdir(parents=True, exist_ok=True)
         (config / "ha.cf").write_text(ha_cf)
@@ -427,7 +427,7 @@ class Lab:
                 time.sleep(max(POLL_S, now - looked))
                 looked = time.monotonic()
         except BaseException as error:  # Includes the timeout of the whole test.
-            error.add_note(f"waited for: {what}\n{last_words(self.nodes.values(), self.journal)}")
+            error.add_note(f"waited for: {what}\n{collect_diagnostics(self.nodes.values(), self.journal)}")
             raise
         return time.monotonic() - start
 

@@ -86,14 +86,14 @@ def add_machine(lab: Lab, name: str, kind: type[Node] | None = None) -> Machine:
     authority = {path.name: path.read_bytes() for path in (config / DIRECTORY).iterdir()}
     for member in lab.nodes.values():
         if member.file(f"{_CONFIG}/ha.cf").exists() and not member.file(f"{_CONFIG}/{DIRECTORY}").exists():
-            _lay(member, authority)
+            _install_keys(member, authority)
     files, fingerprint = issue_for(config, name)
     node = lab.add_node(name, kind)
-    _lay(node, files)
+    _install_keys(node, files)
     return Machine(lab, node, fingerprint)
 
 
-def _lay(node: Node, files: dict[str, bytes]) -> None:
+def _install_keys(node: Node, files: dict[str, bytes]) -> None:
     directory = (node.directories().config if node.is_on else node.file(_CONFIG)) / DIRECTORY
     directory.mkdir(parents=True, exist_ok=True)
     for name, content in files.items():

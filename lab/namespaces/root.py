@@ -78,7 +78,7 @@ def prepare(plan: RootPlan) -> None:
     socket.sethostname(plan.hostname)
     for directory in ("/run/lock", *plan.directories):
         Path(directory).mkdir(parents=True, exist_ok=True)
-    _only_read_the_rest({f"/{name}" for name in overlaid}, {SHARED, str(base.parent.parent)})
+    _remount_read_only({f"/{name}" for name in overlaid}, {SHARED, str(base.parent.parent)})
     # Commands on the node inherit the working directory of its init process.
     os.chdir(HOME)
 
@@ -89,7 +89,7 @@ def _can_be_overlaid(directory: str, base: Path) -> bool:
     return path.is_dir() and not path.is_symlink() and not below and not base.is_relative_to(path)
 
 
-def _only_read_the_rest(own: set[str], shared: set[str]) -> None:
+def _remount_read_only(own: set[str], shared: set[str]) -> None:
     for place in sorted(shared):
         _mount(place, place, "", _MS_BIND | _MS_REC)
     for point, options in _mounts():

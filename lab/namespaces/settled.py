@@ -45,7 +45,7 @@ class NotSettled(AssertionError):
     """Raised if the cluster fails a recovery check."""
 
 
-class Judge:
+class RecoveryChecker:
     """Checks a lab cluster from outside. Each check raises `NotSettled` if it fails."""
 
     def __init__(

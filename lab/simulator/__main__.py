@@ -28,8 +28,8 @@ from lab.simulator.runner import (
 )
 from lab.simulator.scenario import (
     COMBINED,
-    OF_HISTORIES,
-    OF_MANY,
+    LARGE_CLUSTER_SEEDS,
+    LINEARIZABILITY_SEEDS,
     ON_COROSYNC,
     SEEDS,
 )
@@ -47,10 +47,10 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=100, help="number of random seeds to run (default: 100)")
     kinds = parser.add_mutually_exclusive_group()
     for option, among, what in (
-        ("--many", OF_MANY, "3 to 30 nodes that stall occasionally"),
+        ("--many", LARGE_CLUSTER_SEEDS, "3 to 30 nodes that stall occasionally"),
         ("--combined", COMBINED, "random combinations of all features"),
         ("--corosync", ON_COROSYNC, "a simulated Corosync as the cluster stack"),
-        ("--histories", OF_HISTORIES, "concurrent clients that write and read the CIB"),
+        ("--histories", LINEARIZABILITY_SEEDS, "concurrent clients that write and read the CIB"),
     ):
         kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"run seeds with {what}")
     for option, feature, what in (
@@ -106,7 +106,7 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Pat
     next_word = time.monotonic() + PROGRESS_S
     results: list[SeedResult] = []
     waiting = iter(seeds)
-    with ProcessPoolExecutor(jobs, get_context("fork"), collect_seldom) as pool:
+    with ProcessPoolExecutor(jobs, get_context("fork"), tune_garbage_collector) as pool:
         running: set[Future[SeedResult]] = set()
         while True:
             while len(running) < jobs and (deadline is None or time.monotonic() < deadline):
@@ -123,13 +123,13 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Pat
                     with record.open("ab") as file:
                         file.write(msgspec.json.encode(result) + b"\n")
                 if result.broken:
-                    sys.stderr.write(told(result))
+                    sys.stderr.write(describe_failure(result))
             if time.monotonic() > next_word:
                 next_word = time.monotonic() + PROGRESS_S
                 sys.stderr.write(f"{len(results)} seeds done, {len(failures(results))} failed\n")
 
 
-def collect_seldom() -> None:
+def tune_garbage_collector() -> None:
     """Make garbage collection less frequent in a worker process.
 
     A run creates many small objects but few cycles, so the default threshold costs a fifth of its time.
@@ -162,7 +162,7 @@ def unreached(results: list[SeedResult]) -> list[str]:
         return [name for name in wanted if not total[name]]
     if results and all(result.seed in ON_COROSYNC for result in results):
         return [name for name in REACHED_ON_COROSYNC if not total[name]]
-    if results and all(result.seed in OF_HISTORIES for result in results):
+    if results and all(result.seed in LINEARIZABILITY_SEEDS for result in results):
         return [name for name in REACHED_IN_STORMS if not total[name]]
     return [name for name in MUST_BE_REACHED if not total[name]]
 
@@ -174,10 +174,10 @@ def summary(results: list[SeedResult]) -> str:
     lines = [f"{len(results)} seeds, {minutes:.0f} virtual minutes, {total['faults']} faults"]
     lines += [f"  {name:40}{count}" for name, count in sorted(total.items()) if name not in ("seeds", "faults")]
     lines += [f"not reached: {name}" for name in unreached(results)]
-    return "\n".join(lines) + "\n" + "".join(map(told, failures(results)))
+    return "\n".join(lines) + "\n" + "".join(map(describe_failure, failures(results)))
 
 
-def told(broken: SeedResult) -> str:
+def describe_failure(broken: SeedResult) -> str:
     """Describe a failed seed and the command that replays it."""
     again = f".venv/bin/python -m lab.simulator --seed {broken.seed} --verbose"
     return f"seed {broken.seed}: {broken.broken}\n  to replay it, run: {again}\n"

@@ -126,7 +126,7 @@ class SimulatedResources:
             if resource not in self._machine.cluster.scenario.fence_devices:
                 self._watch.activated(self._machine.name, resource)
 
-    def let_go(self, resource: str) -> None:
+    def release(self, resource: str) -> None:
         """End the outside use that prevented a resource from stopping."""
         self.held.discard(resource)
         if resource in self._left_behind:
@@ -138,7 +138,7 @@ class SimulatedResources:
         for execution in self.executions.values():
             execution.report = None
         for run_id, note in self._machine.disk.run.notes.items():
-            if run_id not in self.executions and _makes_known(note.operation):
+            if run_id not in self.executions and _registers_device(note.operation):
                 # The agent had just exited, but the executor had not yet received the result.
                 self.active.pop(note.operation.resource, None)
 
@@ -152,7 +152,7 @@ class SimulatedResources:
         """Return whether any resource is starting or stopping."""
         return any(execution.operation.action in ("start", "stop") for execution in self.executions.values())
 
-    def lay(self, resource: str, container: str = "", *, promoted: bool = False) -> None:
+    def mark_running(self, resource: str, container: str = "", *, promoted: bool = False) -> None:
         """Mark a resource as already running before the simulation begins."""
         self.active[resource] = "started"
         if container:
@@ -178,7 +178,7 @@ class SimulatedResources:
         running = [other.operation.resource for other in self.executions.values() if not other.over]
         self._watch.began(self._machine.name, operation, running)
         cluster = self._machine.cluster
-        cluster.invariants.beside.began(self._machine.name, operation, self._services.in_flight(self._machine.name))
+        cluster.invariants.isolation.began(self._machine.name, operation, self._services.in_flight(self._machine.name))
         cluster.invariants.interruption.began(self._machine.name, operation)
         self.executions[run_id] = execution
         # An operation without a resource queries the device directly.
@@ -271,12 +271,12 @@ class SimulatedResources:
         if operation.action == "start" and code in ABSENT_CODES:
             self._deactivate(operation)
         elif operation.action in ("start", "stop"):
-            self._spoil(operation.resource)
+            self._mark_dirty(operation.resource)
         return code
 
     def _monitor(self, operation: Operation, *, lie: bool) -> int:
         state = self.active.get(operation.resource)
-        if state is not None and not self._is_meant(operation):
+        if state is not None and not self._matches_start(operation):
             return OcfExit.NOT_RUNNING
         if state is None:
             self._stopped(operation.resource, heard=True)
@@ -304,7 +304,7 @@ class SimulatedResources:
             self._frozen.append(execution)
             return
         if execution.operation.action in ("start", "stop"):
-            self._spoil(execution.operation.resource)
+            self._mark_dirty(execution.operation.resource)
         elif execution.transfer is not None:
             execution.transfer.interrupt()
         self._exit(execution, 0, signal=15)
@@ -331,7 +331,7 @@ class SimulatedResources:
                 )
             )
         else:
-            if _makes_known(execution.operation):
+            if _registers_device(execution.operation):
                 # A started fence device exists only in its executor, and that executor has died.
                 self.active.pop(execution.operation.resource, None)
             if execution.gone is not None:
@@ -343,7 +343,7 @@ class SimulatedResources:
     def _watch(self) -> ResourceWatch:
         return self._machine.cluster.invariants.resources
 
-    def _is_meant(self, operation: Operation) -> bool:
+    def _matches_start(self, operation: Operation) -> bool:
         """Return whether an operation has the same `place` parameter as the resource's start."""
         return operation.parameters.get("place", "") == self._places.get(operation.resource, "")
 
@@ -363,7 +363,7 @@ class SimulatedResources:
             self._watch.activated(self._machine.name, operation.resource, self._services.in_maintenance)
             self._machine.cluster.invariants.fencing.started(self._machine)
 
-    def _spoil(self, resource: str) -> None:
+    def _mark_dirty(self, resource: str) -> None:
         if resource in self.active:
             self.active[resource] = "dirty"
 
@@ -375,7 +375,7 @@ class SimulatedResources:
         """
         was_active = self.active.pop(operation.resource, None) is not None
         self._machine.resource_changed(operation.resource)
-        if was_active and (operation.resource in self.held or not self._is_meant(operation)):
+        if was_active and (operation.resource in self.held or not self._matches_start(operation)):
             self._left_behind.add(operation.resource)
             return
         state = self._machine.controller_state()
@@ -407,6 +407,6 @@ class SimulatedResources:
             self._vanish(name)
 
 
-def _makes_known(operation: Operation) -> bool:
+def _registers_device(operation: Operation) -> bool:
     """Return whether an operation can register or unregister a fence device in the executor."""
     return operation.agent.standard == "stonith" and not operation.interval_ms

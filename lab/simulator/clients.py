@@ -98,9 +98,9 @@ class Administrators(Observer):
         own = machine.controller
         if own is None:
             return []
-        running = (self._cluster.machines[name].controller for name in own.lives())
+        running = (self._cluster.machines[name].controller for name in own.generations())
         serving = [(each, each.term()) for each in running if each and each.core.dc and each.term() == own.term()]
-        return serving if len(serving) == len(own.lives()) else []
+        return serving if len(serving) == len(own.generations()) else []
 
     def _served(self) -> list[object]:
         """Return all controllers that follow a DC with their terms, or an empty list if the terms differ."""

@@ -8,14 +8,14 @@ from cib.typed.status_view import node_states
 from lab.simulator.checks.invariant import Invariant
 from lab.simulator.delays import Tempo
 from lab.simulator.faults.injector import Injector
-from lab.simulator.idle_check import RestWatch
+from lab.simulator.idle_check import IdleWatch
 from lab.simulator.infrastructure import Infrastructure
 from lab.simulator.nodes.controller import ControllerProcess
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World
 
 REACHABILITY_MS = 100
-CHECK_REST_MS = 1_000
+IDLE_CHECK_MS = 1_000
 """The interval between checks of an idle cluster."""
 
 
@@ -25,7 +25,7 @@ class SimulatedCluster(Infrastructure):
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"", tempo: Tempo | None = None) -> None:
         super().__init__(world, scenario, content, tempo)
         self.injector = Injector(self)
-        self._idle_check = RestWatch(world, scenario)
+        self._idle_check = IdleWatch(world, scenario)
 
     def start(self) -> None:
         """Power on all machines within one second, and schedule the scenario's faults and writes."""
@@ -34,17 +34,17 @@ class SimulatedCluster(Infrastructure):
             self.world.after(self.world.rng.randint(0, 1000), machine.power_on)
         for fault in self.scenario.faults:
             self.world.after(fault.at_ms, lambda fault=fault: self.injector.inject(fault))  # type: ignore[misc]
-        self.world.after(CHECK_REST_MS, self._check_rest)
+        self.world.after(IDLE_CHECK_MS, self._check_idle)
         if self.remotes:
             self._sample_reachability()
         for number, at_ms in enumerate(self.scenario.marks_at_ms):
             self.world.after(at_ms, lambda number=number: self.clients.write_mark(number))  # type: ignore[misc]
 
-    def _check_rest(self) -> None:
+    def _check_idle(self) -> None:
         self._idle_check.check(self)
         for machine in self.machines.values():
             self.invariants.cib.check_disk(machine)
-        self.world.after(CHECK_REST_MS, self._check_rest)
+        self.world.after(IDLE_CHECK_MS, self._check_idle)
 
     def _sample_reachability(self) -> None:
         """Sample the reachability of all remote nodes now and periodically afterwards."""

@@ -33,7 +33,7 @@ def with_the_list(content: bytes) -> bytes:
     return content.replace(b"</crm_config>", _in_the_set("e0") + b"</crm_config>")
 
 
-class Histories:
+class ConcurrentClients:
     """A set of clients that append to and read a list in the CIB. Each client changes its node only occasionally."""
 
     def __init__(self, cluster: SimulatedCluster, storm: Storm) -> None:
@@ -51,10 +51,10 @@ class Histories:
     def start(self) -> None:
         """Start the clients after the cluster has had time to form."""
         for client in range(self._storm.clients):
-            self._world.after(BEGIN_MS, partial(self._go_on, client, 0))
+            self._world.after(BEGIN_MS, partial(self._schedule_write, client, 0))
             self._world.after(BEGIN_MS, partial(self._keep_reading, client))
 
-    def judge(self) -> None:
+    def check_history(self) -> None:
         """Check the recorded history against the final CIB. Raises `InvariantBroken`."""
         watch, reached = self._cluster.invariants.cib, self._world.reached
         dc = self._cluster.dc()
@@ -78,7 +78,7 @@ class Histories:
         reached["reads"] += len(self._reads)
         reached["reads of what did not last"] += sum(read.found != end[: len(read.found)] for read in self._reads)
 
-    def _go_on(self, client: int, turn: int) -> None:
+    def _schedule_write(self, client: int, turn: int) -> None:
         """Schedule a client's next write after a reply or a timeout, whichever comes first."""
         if turn == self._turns[client] and self._world.now < self._cluster.scenario.faults_end_ms:
             self._turns[client] += 1
@@ -86,7 +86,7 @@ class Histories:
 
     def _write(self, client: int) -> None:
         rng, turn = self._rng, self._turns[client]
-        self._world.after(PATIENCE_MS, partial(self._go_on, client, turn))
+        self._world.after(PATIENCE_MS, partial(self._schedule_write, client, turn))
         if rng.random() < 0.1:
             self._nodes[client] = rng.choice(self._cluster.scenario.nodes)
         machine = self._cluster.machines[self._nodes[client]]
@@ -126,7 +126,7 @@ class Histories:
         said = reply.text if isinstance(reply, Failed) else write.found[-2:]
         self._world.trace(f"client {write.client}", f"{write.entry} at {write.node}: {write.outcome} {said}")
         controller.later(0, partial(self._read, write.client, controller))
-        self._go_on(write.client, turn)
+        self._schedule_write(write.client, turn)
 
     def _keep_reading(self, client: int) -> None:
         if (controller := self._cluster.machines[self._nodes[client]].controller) is not None:

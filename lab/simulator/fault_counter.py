@@ -11,7 +11,7 @@ from lab.simulator.nodes.process import SimulatedProcess
 from lab.simulator.scenario import Fault
 
 
-class Hits:
+class FaultCounter:
     """Counts each fault once if it takes effect.
 
     Some faults take effect immediately, by killing or stalling a process, crashing a resource or changing a clock. The
@@ -34,8 +34,8 @@ class Hits:
         self._observe(Fault(world.now, kind, world.steps), action)
 
     def _observe(self, fault: Fault, action: Callable[[], None]) -> None:
-        self.look()
-        running, services, traps = self._running(), self._services(), self._traps()
+        self.poll()
+        running, services, traps = self._running(), self._services(), self._latent_faults()
         alive = [process for machine in self._cluster.all_machines.values() for process in machine.processes()]
         action()
         victims = running.keys() - self._running().keys()
@@ -44,13 +44,13 @@ class Hits:
         if victims or services - self._services() or not all(process.alive for process in alive):
             self._count(fault)
             return
-        for place, trap in self._traps().items():
+        for place, trap in self._latent_faults().items():
             if trap is not traps.get(place):
-                self._waiting[place] = (fault, self._sign(place, trap))
+                self._waiting[place] = (fault, self._effect_test(place, trap))
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Count the latent faults that have taken effect, and drop those that have expired."""
-        traps = self._traps() if self._waiting else {}
+        traps = self._latent_faults() if self._waiting else {}
         for fault in dict.fromkeys(fault for fault, has_hit in self._waiting.values() if has_hit()):
             self._count(fault)
             self._waiting = {place: each for place, each in self._waiting.items() if each[0] != fault}
@@ -82,7 +82,7 @@ class Hits:
     def _services(self) -> set[tuple[str, str]]:
         return {(each.name, name) for each in self._cluster.all_machines.values() for name in each.resources.active}
 
-    def _traps(self) -> dict[tuple[str, ...], object]:
+    def _latent_faults(self) -> dict[tuple[str, ...], object]:
         """Return the current latent fault conditions by location."""
         cluster, network, power = self._cluster, self._cluster.network, self._cluster.power
         places = (*cluster.all_machines, cluster.third_party)
@@ -112,7 +112,7 @@ class Hits:
         first, second = map(self._cluster.totem.running.get, (one, other))
         return first is not None and second is not None and first.runs and second.runs and first.ring is second.ring
 
-    def _sign(self, place: tuple[str, ...], trap: object) -> Callable[[], bool]:
+    def _effect_test(self, place: tuple[str, ...], trap: object) -> Callable[[], bool]:
         cluster, network = self._cluster, self._cluster.network
         match place:
             case ("way", one, other) if self._breaks_ring(one, other):

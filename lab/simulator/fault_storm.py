@@ -10,9 +10,9 @@ from functools import partial
 
 from ipc.log.record import Note
 from lab.simulator.cluster import SimulatedCluster
-from lab.simulator.concurrent_clients import BEGIN_MS, Histories, with_the_list
+from lab.simulator.concurrent_clients import BEGIN_MS, ConcurrentClients, with_the_list
 from lab.simulator.coverage import CountingMessaging, PeerMessages
-from lab.simulator.fault_counter import Hits
+from lab.simulator.fault_counter import FaultCounter
 from lab.simulator.inspection import ProcessView
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
@@ -20,7 +20,7 @@ from lab.simulator.observer import Observer
 from lab.simulator.scenario import Fault, Scenario, configuration
 from lab.simulator.world import World
 
-LOOK_MS = 100
+POLL_MS = 100
 RECOVERY_MS = 12_000
 """The next burst waits no longer than this."""
 DEVICE_MS = 20_000
@@ -37,8 +37,8 @@ class StormCluster(SimulatedCluster, Observer):
         assert scenario.storm is not None
         self._storm = scenario.storm
         self._rng = random.Random(f"storm of {scenario.seed}")
-        self._histories = Histories(self, scenario.storm)
-        self.hits = Hits(self)
+        self._histories = ConcurrentClients(self, scenario.storm)
+        self.hits = FaultCounter(self)
         self._messages = PeerMessages()
         self.observers.append(self)
 
@@ -68,23 +68,23 @@ class StormCluster(SimulatedCluster, Observer):
 
     def heal(self) -> None:
         """Count the faults that have taken effect, then repair all faults."""
-        self.hits.look()
+        self.hits.poll()
         self.hits.forget()
         super().heal()
 
     def conclude(self) -> None:
         """Check the clients' history after the cluster has converged. Raises `InvariantBroken`."""
-        self._histories.judge()
+        self._histories.check_history()
         self.world.reached.update(self._messages.lost())
 
     def _await_recovery(self, left_ms: int) -> None:
         if self.world.now >= self.scenario.faults_end_ms:
             return
-        self.hits.look()
+        self.hits.poll()
         if self._serves():
             self.world.reached["bursts after a recovery"] += 1
         elif left_ms > 0:
-            self.world.after(LOOK_MS, partial(self._await_recovery, left_ms - LOOK_MS))
+            self.world.after(POLL_MS, partial(self._await_recovery, left_ms - POLL_MS))
             return
         else:
             self.world.reached["bursts without a recovery"] += 1

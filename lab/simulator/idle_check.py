@@ -12,21 +12,26 @@ from lab.simulator.nodes.remote_node import SimulatedRemote
 from lrmd.events import SavedResource
 from lrmd.messages import Finished, OperationStatus, outer_name
 
-REST_MS = 6_000
+IDLE_MS = 6_000
 """The idle time after which every lost message must have been resent."""
-DOUBT_MS = 30_000
+ORPHAN_PROBE_MS = 30_000
 """The time within which an executor probes a deleted resource whose state is unknown."""
 _NOT_KEPT = ("notify", "meta-data", "validate-all")
 
 
-class RestWatch(Watch):
+class IdleWatch(Watch):
     """Compares the executors' records with the CIB of a DC that has been idle for a while."""
 
     def check(self, cluster: Infrastructure) -> None:
         """Check the nodes of every DC that has been idle for long enough."""
         for machine in cluster.machines.values():
             controller = machine.controller
-            if controller is None or controller.state is None or not controller.is_dc() or not self._rests(controller):
+            if (
+                controller is None
+                or controller.state is None
+                or not controller.is_dc()
+                or not self._is_long_idle(controller)
+            ):
                 continue
             self.world.reached["checks at rest"] += 1
             for name in controller.state.members:
@@ -42,7 +47,7 @@ class RestWatch(Watch):
         return conf is not None and conf.device_ms > 0 and state is not None and state.view != view
 
     def _is_long_reached(self, cluster: Infrastructure, remote: SimulatedRemote) -> bool:
-        return self.world.now - cluster.invariants.remotes.last_missed(remote.name) >= REST_MS
+        return self.world.now - cluster.invariants.remotes.last_missed(remote.name) >= IDLE_MS
 
     def _check_node(self, dc: SimulatedMachine, node: SimulatedMachine, by: ControllerProcess | None) -> None:
         """Check that the DC's CIB has all of a node's results. `by` is the controller that forwards them."""
@@ -51,7 +56,7 @@ class RestWatch(Watch):
             or node.executor.stalled
             or node.cut_off  # A fabric-fenced node counts as empty, but runs until it resets itself.
             or by is None
-            or not self._rests(by)
+            or not self._is_long_idle(by)
         ):
             return
         assert dc.controller is not None
@@ -76,7 +81,7 @@ class RestWatch(Watch):
             if _is_in_a_second_container(node, record):
                 continue
             since = max(run.saved_at[record.resource], node.executor.born_at)
-            if self.world.now - since < (DOUBT_MS if record.unknown else REST_MS):
+            if self.world.now - since < (ORPHAN_PROBE_MS if record.unknown else IDLE_MS):
                 continue
             for result in _results_that_count(record):
                 if not _is_recorded(result, recorded.get(record.resource, [])):
@@ -85,7 +90,7 @@ class RestWatch(Watch):
                         Invariant.EXACTLY_ONCE,
                         f"{node.name} has the result {result.exit_code} ({result.status.name}) of {operation.action} "
                         f"{operation.resource} [{operation.interval_ms}], call {result.call_id}, but the CIB of "
-                        f"{dc.name}, which has been idle for {REST_MS} ms, does not",
+                        f"{dc.name}, which has been idle for {IDLE_MS} ms, does not",
                     )
 
     def _check_watched(
@@ -96,10 +101,10 @@ class RestWatch(Watch):
         for name, entries in recorded.items():
             newest = max((each.call_id for each in entries if not each.interval_ms), default=0)
             going_on = {
-                (each.operation, each.interval_ms) for each in entries if _goes_on(each) and each.call_id > newest
+                (each.operation, each.interval_ms) for each in entries if _is_recurring(each) and each.call_id > newest
             }
             record = records.get(name)
-            if (record and record.pending) or self.world.now - node.disk.run.saved_at.get(name, 0) < REST_MS:
+            if (record and record.pending) or self.world.now - node.disk.run.saved_at.get(name, 0) < IDLE_MS:
                 # A cleanup or local stop can cancel a monitor while the DC is idle, and the report may be in transit.
                 continue
             known = (
@@ -113,12 +118,12 @@ class RestWatch(Watch):
                     f"the CIB of {dc.name} has {missing} of {name} on {node.name}, whose executor does not run it",
                 )
 
-    def _rests(self, controller: ControllerProcess) -> bool:
+    def _is_long_idle(self, controller: ControllerProcess) -> bool:
         since = controller.idle_since
-        return since is not None and self.world.now - since >= REST_MS and not controller.stalled
+        return since is not None and self.world.now - since >= IDLE_MS and not controller.stalled
 
 
-def _goes_on(entry: HistoryEntryView) -> bool:
+def _is_recurring(entry: HistoryEntryView) -> bool:
     """Return whether a history entry represents a recurring operation rather than a recorded failure."""
     return bool(entry.interval_ms) and "last_failure" not in entry.entry
 

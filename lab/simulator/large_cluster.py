@@ -16,7 +16,7 @@ _EMPTY = b"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_up
 </crm_config><nodes>%s</nodes><resources/><constraints/></configuration><status/></cib>"""
 
 
-class Course(NamedTuple):
+class Measurements(NamedTuple):
     """The measurements of one large-cluster run, in virtual time."""
 
     to_idle_ms: int
@@ -26,7 +26,7 @@ class Course(NamedTuple):
     elections: int
 
 
-def begin_and_lose_one(count: int) -> Course:
+def begin_and_lose_one(count: int) -> Measurements:
     """Start `count` nodes, then power one off. Raises TimeoutError or `InvariantBroken`."""
     nodes, world = names(count), World(1)
     scenario = Scenario(
@@ -38,7 +38,7 @@ def begin_and_lose_one(count: int) -> Course:
     cluster.start()
     to_idle_ms = _until_idle(cluster, count)
     cluster.machines[nodes[count // 2]].power_off("power cut")
-    return Course(to_idle_ms, _until_idle(cluster, count - 1), world.reached["elections"])
+    return Measurements(to_idle_ms, _until_idle(cluster, count - 1), world.reached["elections"])
 
 
 def _until_idle(cluster: SimulatedCluster, members: int) -> int:

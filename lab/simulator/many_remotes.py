@@ -63,7 +63,7 @@ def lose_a_member(cluster: SimulatedCluster, *, dc: bool) -> Loss:
     other = next(each for each in cluster.machines.values() if each is not lost)
     held, histories = sum(each.owner == lost.name for each in remotes), _services(cluster)
     lost.power_off("power cut")
-    _until(cluster, lambda: other.controller is not None and lost.name not in other.controller.lives())
+    _until(cluster, lambda: other.controller is not None and lost.name not in other.controller.generations())
     known_at, processor = world.now, time.process_time()
     _until(cluster, lambda: all(each.owner not in ("", lost.name) for each in remotes))
     took_ms, processor_ms = world.now - known_at, round(1000 * (time.process_time() - processor))

@@ -91,7 +91,7 @@ class Network:
         self._no_streams.clear()
         self.weather = Weather()
 
-    def mend(self, ways: Iterable[tuple[str, str]]) -> None:
+    def restore_paths(self, ways: Iterable[tuple[str, str]]) -> None:
         """Restore the given (sender, receiver) paths."""
         for way in ways:
             self._cut.pop(way, None)

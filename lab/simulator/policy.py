@@ -12,7 +12,7 @@ from pengine.wire import Schedule as Question
 from pengine.worker import Worker
 
 
-class PolicyProcess:
+class SchedulerProcess:
     """A scheduler worker that receives the whole CIB once and then only patches.
 
     Its CIB must always match the controller's. A mismatch violates the replica-agreement invariant.
@@ -27,7 +27,7 @@ class PolicyProcess:
     def patched(self, patch: Patch) -> None:
         """Forward a change of the controller's CIB to the worker."""
         if self._worker is not None:
-            self._tell(ApplyPatch(patch))
+            self._send(ApplyPatch(patch))
 
     def replaced(self) -> None:
         """Discard the worker, so that the next run loads the whole CIB again."""
@@ -37,9 +37,9 @@ class PolicyProcess:
         """Run the scheduler and return its result."""
         if self._worker is None:
             self._worker = Worker(as_run=True)
-            self._tell(LoadDocument(self._document()))
+            self._send(LoadDocument(self._document()))
         question = Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy)
-        answer = self._tell(question)
+        answer = self._send(question)
         assert answer is not None
         match decode_reply(answer):
             case Outcome(_, graph, notes, plans, topics):
@@ -54,6 +54,6 @@ class PolicyProcess:
             case other:
                 raise AssertionError(f"unexpected reply from the scheduler: {other}")
 
-    def _tell(self, request: WorkerRequest) -> bytes | None:
+    def _send(self, request: WorkerRequest) -> bytes | None:
         assert self._worker is not None
         return self._worker.handle(encode_request(request))

@@ -67,44 +67,46 @@ KINDS = (
 )
 
 
-FIRST_WITH_HABITS = 1 << 30
-"""The first seed that adds the faults in `HABITS`. New faults get a new range, so that old seeds keep their meaning."""
+FIRST_WITH_MISBEHAVIOUR = 1 << 30
+"""The first seed that adds the faults in `MISBEHAVIOURS`. New faults get a new range, so that old seeds keep
+their meaning.
+"""
 
-FIRST_WITH_WATCHDOGS = 4 * FIRST_WITH_HABITS
+FIRST_WITH_WATCHDOGS = 4 * FIRST_WITH_MISBEHAVIOUR
 """The first seed in which three or five nodes use watchdog fencing instead of a fence device."""
 
-FIRST_OF_TWO = 5 * FIRST_WITH_HABITS
+FIRST_OF_TWO = 5 * FIRST_WITH_MISBEHAVIOUR
 """The first seed with two nodes and an arbiter or ping address as tiebreaker."""
 
-FIRST_WITH_ROUTINES = 6 * FIRST_WITH_HABITS
-"""The first seed that adds `ROUTINES` to `HABITS`. One in seven of these seeds uses watchdogs."""
+FIRST_WITH_ROUTINES = 6 * FIRST_WITH_MISBEHAVIOUR
+"""The first seed that adds `ROUTINES` to `MISBEHAVIOURS`. One in seven of these seeds uses watchdogs."""
 
-FIRST_WITH_COINCIDENCES = 12 * FIRST_WITH_HABITS
+FIRST_WITH_COINCIDENCES = 12 * FIRST_WITH_MISBEHAVIOUR
 """The first seed that has `COINCIDENCES` instead of `ROUTINES`."""
 
-SEEDS = 14 * FIRST_WITH_HABITS
+SEEDS = 14 * FIRST_WITH_MISBEHAVIOUR
 """The upper bound of the default range for random seeds."""
 
-OF_MANY = range(15 * FIRST_WITH_HABITS, 16 * FIRST_WITH_HABITS)
+LARGE_CLUSTER_SEEDS = range(15 * FIRST_WITH_MISBEHAVIOUR, 16 * FIRST_WITH_MISBEHAVIOUR)
 """The seeds with 3 to 30 nodes, CPU costs and pauses. They are slow, so they are outside the default range."""
 
-ON_COROSYNC = range(20 * FIRST_WITH_HABITS, 21 * FIRST_WITH_HABITS)
+ON_COROSYNC = range(20 * FIRST_WITH_MISBEHAVIOUR, 21 * FIRST_WITH_MISBEHAVIOUR)
 """The seeds that use the Corosync stack."""
 
-OF_HISTORIES = range(25 * FIRST_WITH_HABITS, 26 * FIRST_WITH_HABITS)
+LINEARIZABILITY_SEEDS = range(25 * FIRST_WITH_MISBEHAVIOUR, 26 * FIRST_WITH_MISBEHAVIOUR)
 """The seeds with short fault storms and concurrent CIB clients."""
 
-COMBINED = range(26 * FIRST_WITH_HABITS, 27 * FIRST_WITH_HABITS)
+COMBINED = range(26 * FIRST_WITH_MISBEHAVIOUR, 27 * FIRST_WITH_MISBEHAVIOUR)
 """The seeds of the campaign, which draw all features independently: see `lab.simulator.combined`."""
 
-OF_REPLICAS = (
+REPLICATION_FAULTS = (
     *("power_cut", "kill_crmd", "kill_crmd", "kill_heartbeat", "short_pause", "long_pause", "messaging_stalls"),
     *("controller_stalls", "controller_stalls", "cut", "one_way_cut", "isolate", "partition", "weather"),
     *("slow_disk", "slow_disk", "disk_full", "blackout", "slow_dc_dies"),
 )
 """The faults that can disturb CIB replication."""
 
-OF_COROSYNC = (
+COROSYNC_FAULTS = (
     ("kill_corosync", 2),
     ("corosync_stalls", 3),
     ("pause_near_token", 2),
@@ -117,7 +119,7 @@ OF_COROSYNC = (
     ("one_after_the_other", 1),
 )
 """The Corosync faults and their weights. Each is a method of `CorosyncInjector`."""
-OF_MEMBERS = (
+MEMBERSHIP_FAULTS = (
     *("power_cut", "kill_crmd", "kill_heartbeat", "short_pause", "long_pause", "messaging_stalls", "controller_stalls"),
     *("cut", "one_way_cut", "isolate", "partition", "weather", "graceful_stop", "slow_disk", "blackout"),
     *("power_fails_amid", "restart_in_a_new_view", "forced_in_a_minority"),
@@ -130,7 +132,7 @@ LONG_ONE_IN = 32
 REMOTES = ("r1", "r2")
 GUEST, LAUNCHER = "g1", "vm"
 
-STANDSTILLS = (("short_pause", 2, 6), ("long_pause", 1, 3), ("controller_stalls", 1, 3))
+PAUSES = (("short_pause", 2, 6), ("long_pause", 1, 3), ("controller_stalls", 1, 3))
 
 ROUTINES: tuple[tuple[str, int, int], ...] = (
     ("clocks_differ", 0, 2),
@@ -152,18 +154,18 @@ COINCIDENCES: tuple[tuple[str, int, int], ...] = (
 )
 """Faults that are timed to coincide with another fault, in the same format as `ROUTINES`."""
 
-HABITS = (
+MISBEHAVIOURS = (
     ("parameters_changed", 3),
     ("deleted_while_running", 3),
     ("outlives_its_stop", 4),
     ("odd_exit", 2),
     ("slow_device", 4),
 )
-HABITS_EACH = 6
+MISBEHAVIOURS_PER_SEED = 6
 DEVICES = ("switch", "supplies", "fabric")
 WATCHDOGS = "watchdogs"
 
-BETWEEN_TWO = (
+TWO_NODE_FAULTS = (
     ("isolate", 5),
     ("cut", 3),
     ("one_way_cut", 3),
@@ -285,20 +287,20 @@ def make(seed: int) -> Scenario:
     """Return the scenario of a seed. It is the same on every machine and Python version."""
     if seed in ON_COROSYNC:
         return _on_corosync(seed)
-    if seed in OF_HISTORIES:
-        return _of_histories(seed)
-    if seed in OF_MANY:
-        return _of_many(seed)
+    if seed in LINEARIZABILITY_SEEDS:
+        return _linearizability_scenario(seed)
+    if seed in LARGE_CLUSTER_SEEDS:
+        return _large_scenario(seed)
     if seed >= FIRST_WITH_COINCIDENCES:
-        return _with_more(_of_any_size(seed, watchdogs=seed % 7 == 0), COINCIDENCES)
+        return _with_more(_general_scenario(seed, watchdogs=seed % 7 == 0), COINCIDENCES)
     if seed >= FIRST_WITH_ROUTINES:
-        return replace(_with_more(_of_any_size(seed, watchdogs=seed % 7 == 0), ROUTINES), routines=True)
+        return replace(_with_more(_general_scenario(seed, watchdogs=seed % 7 == 0), ROUTINES), routines=True)
     if seed >= FIRST_OF_TWO:
-        return _of_two(seed)
-    return _of_any_size(seed, watchdogs=seed >= FIRST_WITH_WATCHDOGS)
+        return _two_node_scenario(seed)
+    return _general_scenario(seed, watchdogs=seed >= FIRST_WITH_WATCHDOGS)
 
 
-def _of_any_size(seed: int, *, watchdogs: bool) -> Scenario:
+def _general_scenario(seed: int, *, watchdogs: bool) -> Scenario:
     rng = random.Random(seed)
     size = rng.choice((3, 3, 3, 5) if watchdogs else (2, 3, 3, 5))
     count = rng.randint(6, 12)
@@ -315,14 +317,14 @@ def _of_any_size(seed: int, *, watchdogs: bool) -> Scenario:
         own = random.Random(f"maintenance {seed}")
         fault = Fault(own.randint(FAULTS_BEGIN_MS, FAULTS_END_MS - 40_000), "maintenance", own.getrandbits(32))
         faults = _in_order((*faults, fault))
-    habits = seed >= FIRST_WITH_HABITS
+    habits = seed >= FIRST_WITH_MISBEHAVIOUR
     return Scenario(
         seed=seed,
         nodes=tuple(f"n{number}" for number in range(1, size + 1)),
         fencing=fencing,
         stop_grace_ms=0 if fencing else rng.choice((0, 0, 1_500)),
         no_quorum_policy=rng.choice(("stop", "stop", "stop", "freeze")),
-        faults=_with_habits(seed, faults) if habits else faults,
+        faults=_with_misbehaviour(seed, faults) if habits else faults,
         marks_at_ms=tuple(sorted(rng.randint(8_000, FAULTS_END_MS) for _ in range(MARKS))),
         large=seed % 9 == 7,
         maintenance=maintenance,
@@ -331,22 +333,22 @@ def _of_any_size(seed: int, *, watchdogs: bool) -> Scenario:
     )
 
 
-def _of_many(seed: int) -> Scenario:
+def _large_scenario(seed: int) -> Scenario:
     rng = random.Random(f"size of {seed}")
     size = round(3 * 10 ** rng.random())
-    scenario = _with_more(_of_any_size(seed, watchdogs=seed % 7 == 0), STANDSTILLS)
+    scenario = _with_more(_general_scenario(seed, watchdogs=seed % 7 == 0), PAUSES)
     if seed % 3 == 0:
         scenario = replace(_with_more(scenario, ROUTINES), routines=True)
     return replace(scenario, nodes=names(size), event_us=rng.choice((20, 100, 500)))
 
 
-def _of_histories(seed: int) -> Scenario:
+def _linearizability_scenario(seed: int) -> Scenario:
     of_two = seed % 6 == 5
-    scenario = _of_two(seed // 6) if of_two else _of_any_size(seed, watchdogs=seed % 7 == 0)
-    kinds = list(OF_REPLICAS)
+    scenario = _two_node_scenario(seed // 6) if of_two else _general_scenario(seed, watchdogs=seed % 7 == 0)
+    kinds = list(REPLICATION_FAULTS)
     if of_two:
         kinds = [kind for kind in kinds if scenario.fencing or kind in HARMLESS]
-        kinds += (kind for kind, weight in BETWEEN_TWO for _ in range(weight))
+        kinds += (kind for kind, weight in TWO_NODE_FAULTS for _ in range(weight))
     return replace(
         scenario,
         seed=seed,
@@ -365,12 +367,14 @@ def _on_corosync(seed: int) -> Scenario:
     rng = random.Random(f"corosync of {seed}")
     watchdogs = seed % 7 == 0
     conf = _corosync_conf(rng, watchdogs=watchdogs)
-    scenario = _of_any_size(seed, watchdogs=watchdogs)
-    own = [kind for kind, weight in OF_COROSYNC for _ in range(weight)] + ["third_party_cut"] * 3 * conf.device_votes
+    scenario = _general_scenario(seed, watchdogs=watchdogs)
+    own = [kind for kind, weight in COROSYNC_FAULTS for _ in range(weight)] + [
+        "third_party_cut"
+    ] * 3 * conf.device_votes
     if seed % LONG_ONE_IN == LONG_ONE_IN - 1:
         scenario = _with_more(scenario, [(kind, 1, 1) for kind in dict.fromkeys(rng.choices(own, k=5))])
     else:
-        kinds = (*own, *OF_MEMBERS)
+        kinds = (*own, *MEMBERSHIP_FAULTS)
         times = [rng.randint(*SHORT_MS) for _ in range(rng.randint(2, 4))]
         times += [min(SHORT_MS[1], at + rng.randint(0, rng.choice((50, 1_500, 4_000)))) for at in times]
         faults = [Fault(at, rng.choice(kinds), rng.getrandbits(32)) for at in times]
@@ -416,11 +420,11 @@ def names(count: int) -> tuple[str, ...]:
     return tuple(f"n{number:0{len(str(count))}}" for number in range(1, count + 1))
 
 
-def _of_two(seed: int) -> Scenario:
+def _two_node_scenario(seed: int) -> Scenario:
     rng = random.Random(seed)
     fencing = rng.random() < 0.5
     more = KINDS if fencing else tuple((kind, weight) for kind, weight in KINDS if kind in HARMLESS)
-    kinds, weights = zip(*BETWEEN_TWO, *more, strict=True)
+    kinds, weights = zip(*TWO_NODE_FAULTS, *more, strict=True)
     times = sorted(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS) for _ in range(rng.randint(6, 12)))
     return Scenario(
         seed=seed,
@@ -434,10 +438,12 @@ def _of_two(seed: int) -> Scenario:
     )
 
 
-def _with_habits(seed: int, faults: tuple[Fault, ...]) -> tuple[Fault, ...]:
-    """Add faults from `HABITS`, using a separate random generator."""
+def _with_misbehaviour(seed: int, faults: tuple[Fault, ...]) -> tuple[Fault, ...]:
+    """Add faults from `MISBEHAVIOURS`, using a separate random generator."""
     rng = random.Random(f"habits of {seed}")
-    kinds = rng.choices([kind for kind, _ in HABITS], [weight for _, weight in HABITS], k=HABITS_EACH)
+    kinds = rng.choices(
+        [kind for kind, _ in MISBEHAVIOURS], [weight for _, weight in MISBEHAVIOURS], k=MISBEHAVIOURS_PER_SEED
+    )
     more = (Fault(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), kind, rng.getrandbits(32)) for kind in kinds)
     return _in_order((*faults, *more))
 

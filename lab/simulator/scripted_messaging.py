@@ -56,7 +56,7 @@ class Script(Protocol):
     def log(self, text: str) -> None: ...
 
 
-class PlayedMessaging(SimulatedSupervisor):
+class ScriptedMessaging(SimulatedSupervisor):
     """A scripted replacement for the heartbeat daemon."""
 
     machine: SimulatedMachine
@@ -88,7 +88,7 @@ class PlayedMessaging(SimulatedSupervisor):
         self.view = view
         self.machine.cluster.invariants.membership.installed(self.machine.name, view)
         self._departed.installed(view, left, lost, Milliseconds(self.world.now))
-        self._tell_executor()
+        self._send_view_to_executor()
         self.tell("crmd", ViewInstalled(view, quorum, left, lost, Milliseconds(self.world.now)))
         held, self._held = self._held, []
         for sender, message in held:
@@ -99,7 +99,7 @@ class PlayedMessaging(SimulatedSupervisor):
         self.view = None
         self._departed.forget()
         self.generation = self._stage.next_generation(self.machine.name)
-        self._tell_executor()
+        self._send_view_to_executor()
         self.tell("crmd", ViewLost("test"))
 
     def ask_to_stop(self) -> None:
@@ -127,7 +127,7 @@ class PlayedMessaging(SimulatedSupervisor):
         """Handle an event from a child process in place of the real core."""
         match event:
             case ChildAttached("lrmd"):
-                self._tell_executor()
+                self._send_view_to_executor()
             case ChildAttached("crmd"):
                 self._welcome()
             case ProcessExited("crmd"):
@@ -135,7 +135,7 @@ class PlayedMessaging(SimulatedSupervisor):
                 if self.restart_ms is not None:
                     self.later(self.restart_ms, self.restart_controller)
             case ControllerSaid(message):
-                self._said(message)
+                self._handle_controller_message(message)
 
     def restart_controller(self) -> None:
         """Start crmd if it is not running."""
@@ -143,7 +143,7 @@ class PlayedMessaging(SimulatedSupervisor):
             self.start_child("crmd")
             self._stage.tell_peers(self.machine.name, "up")
 
-    def _said(self, message: object) -> None:
+    def _handle_controller_message(self, message: object) -> None:
         match message:
             case Transmit():
                 if self.view is not None and message.view == self.view.number:
@@ -161,7 +161,7 @@ class PlayedMessaging(SimulatedSupervisor):
             case Reset(reason):
                 self._stage.log(f"{self.machine.name} reset: {reason}")
 
-    def _tell_executor(self) -> None:
+    def _send_view_to_executor(self) -> None:
         self.tell("lrmd", ViewState(self.view.number if self.view is not None else 0, self.generation))
 
     def _welcome(self) -> None:

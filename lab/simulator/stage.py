@@ -26,7 +26,7 @@ from lab.simulator.inspection import ProcessView
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.observer import Observer
 from lab.simulator.scenario import Scenario
-from lab.simulator.scripted_messaging import MESSAGE_MS, PlayedMessaging
+from lab.simulator.scripted_messaging import MESSAGE_MS, ScriptedMessaging
 from lab.simulator.world import World
 from lrmd.events import ViewChanged
 from lrmd.executor import Executor
@@ -83,12 +83,12 @@ class Stage(SimulatedCluster, Observer):
         self._generations = dict.fromkeys(self.names, 0)
         fencing = 'name="stonith-enabled" value="true"' in cib
         super().__init__(
-            _Told(self, seed),
+            _AgentTracingWorld(self, seed),
             Scenario(seed, self.names, fencing, (), large=large, remotes=remotes),
             cib.encode(),
             steady(),
         )
-        self.power = _PlayedPower(self)
+        self.power = _ScriptedPower(self)
         self.observers = [self]
 
     # -- time ------------------------------------------------------------------------------------------------------
@@ -106,7 +106,7 @@ class Stage(SimulatedCluster, Observer):
         """Advance the simulation by the given time."""
         end = self.world.now + duration_ms
         while self.world.step(end):
-            self._look_for_violations()
+            self._record_violations()
         self.world.run(end)
 
     def run_until(self, condition: Callable[[], bool], limit_ms: int = 60_000) -> int:
@@ -115,7 +115,7 @@ class Stage(SimulatedCluster, Observer):
         while not condition():
             if not self.world.step(start + limit_ms):
                 raise AssertionError(f"not reached within {limit_ms} ms:\n" + "\n".join(self.trace[-60:]))
-            self._look_for_violations()
+            self._record_violations()
         return self.world.now - start
 
     def settle(self, limit_ms: int = 60_000) -> int:
@@ -251,10 +251,10 @@ class Stage(SimulatedCluster, Observer):
         """Make a node lose its view."""
         self.messaging(name).lose_view()
 
-    def messaging(self, name: str) -> PlayedMessaging:
+    def messaging(self, name: str) -> ScriptedMessaging:
         """Return the scripted messaging layer of a running node."""
         process = self.machines[name].messaging
-        assert isinstance(process, PlayedMessaging)
+        assert isinstance(process, ScriptedMessaging)
         return process
 
     def next_generation(self, name: str) -> int:
@@ -325,9 +325,9 @@ class Stage(SimulatedCluster, Observer):
 
     # Differences from a random simulation
 
-    def make_messaging(self, machine: SimulatedMachine) -> PlayedMessaging:
+    def make_messaging(self, machine: SimulatedMachine) -> ScriptedMessaging:
         """Create a scripted messaging layer for a machine."""
-        return PlayedMessaging(machine, self)
+        return ScriptedMessaging(machine, self)
 
     def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None:
         """Do nothing, because only the test boots nodes."""
@@ -398,7 +398,7 @@ class Stage(SimulatedCluster, Observer):
         """Append a line to the trace."""
         self.trace.append(f"{self.world.now:7} {text}")
 
-    def _look_for_violations(self) -> None:
+    def _record_violations(self) -> None:
         """Record resources that are active on several nodes, even without fencing. The fence device is exempt."""
         for resource in {name for each in self.all_machines.values() for name in each.resources.active} - {DEVICE}:
             nodes = self.where(resource)
@@ -408,7 +408,7 @@ class Stage(SimulatedCluster, Observer):
                 self.log(f"VIOLATION {text}")
 
 
-class _Told(World):
+class _AgentTracingWorld(World):
     """Copies the beginning of each agent operation to the scripted cluster's trace."""
 
     def __init__(self, stage: Stage, seed: int) -> None:
@@ -422,7 +422,7 @@ class _Told(World):
             self._stage.log(f"{who.partition('/')[0]} agent {agent[1]} {agent[2]} {agent[3]}")
 
 
-class _PlayedPower(Power):
+class _ScriptedPower(Power):
     """A fence device whose result and timing the test controls."""
 
     def __init__(self, stage: Stage) -> None:

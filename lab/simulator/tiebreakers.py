@@ -27,15 +27,15 @@ class ArbiterMachine:
         self._world = world
         self._send = send
         self._disk: dict[str, CastingVote] = {}
-        self._life = 0
+        self._incarnation = 0
         self._core: Arbiter | None = None
         self._waiting: deque[tuple[str, Ask]] = deque()
         self._busy = False
 
     def start(self) -> None:
         """Start the arbiter with the votes that are on its disk."""
-        self._life += 1
-        self._core = Arbiter(Member(ARBITER, self._life), self._disk, self._world.now)
+        self._incarnation += 1
+        self._core = Arbiter(Member(ARBITER, self._incarnation), self._disk, self._world.now)
         self._waiting.clear()
         self._busy = False
 
@@ -54,10 +54,10 @@ class ArbiterMachine:
             return
         name, question = self._waiting.popleft()
         answer = self._core.handle_request(question, self._world.now)
-        life, votes = self._life, dict(self._core.votes)
+        incarnation, votes = self._incarnation, dict(self._core.votes)
 
         def synced() -> None:
-            if life != self._life or self._core is None:
+            if incarnation != self._incarnation or self._core is None:
                 return
             self._disk, self._busy = votes, False
             if answer is not None:

@@ -38,7 +38,7 @@ def insert(host: str, acknowledged: Path) -> None:
             time.sleep(PAUSE_S)
 
 
-def noted(acknowledged: Path) -> list[tuple[int, float]]:
+def read_acknowledged(acknowledged: Path) -> list[tuple[int, float]]:
     """Return the number and time of each acknowledged row, ignoring an incomplete last line."""
     lines = acknowledged.read_text().splitlines(keepends=True)
     return [(int(line.split()[0]), float(line.split()[1])) for line in lines if line.endswith("\n")]
@@ -46,7 +46,7 @@ def noted(acknowledged: Path) -> list[tuple[int, float]]:
 
 def missing(host: str, acknowledged: Path) -> list[int]:
     """Return the acknowledged rows that the database lacks. Raises OSError or PostgresError if it is unavailable."""
-    wanted = {number for number, _ in noted(acknowledged)}
+    wanted = {number for number, _ in read_acknowledged(acknowledged)}
     deadline = time.monotonic() + CHECK_S
     while True:
         try:

@@ -7,7 +7,7 @@ from lab.namespaces.lab import AGENTS, boottime
 from lab.namespaces.node import Node
 from lab.namespaces.remote_machines import DAEMON, add_machine
 from lab.soak import ledger
-from lab.soak.client import PATIENCE_S, noted
+from lab.soak.client import PATIENCE_S, read_acknowledged
 from lab.soak.report import Writes
 from lab.soak.site import MARKERS, SERVICE, Site
 
@@ -89,13 +89,15 @@ location replica-on-remote {BUNDLE} 100: {REMOTE}
 
     def writes(self) -> dict[str, Writes]:
         return {
-            name: Writes(len(noted(self._record(name))), ledger.lost_writes(self._record(name), self._storage / name))
+            name: Writes(
+                len(read_acknowledged(self._record(name))), ledger.lost_writes(self._record(name), self._storage / name)
+            )
             for name in PORTS
         }
 
     def trouble(self) -> str:
         for service in PORTS:
-            writes = noted(self._record(service))
+            writes = read_acknowledged(self._record(service))
             if not writes or boottime() - writes[-1][1] > PATIENCE_S:
                 return f"{service} acknowledges no writes"
         if not Path(f"/proc/{self._remote.node.pid}/root/run/Logged-{MARKERS[-1]}").exists():

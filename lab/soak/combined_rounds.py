@@ -8,12 +8,12 @@ from lab.namespaces.harm import GONE, weighted
 from lab.namespaces.node import Node
 from lab.namespaces.remote_machines import DAEMON
 from lab.soak.combined import BUNDLE, GUEST, REMOTE, CombinedSite
-from lab.soak.rounds import ASKS_S, Harm, Round, SoakFault
+from lab.soak.rounds import ASKS_S, Round, RoundRunner, SoakFault
 
 MEMBERS_ONLY = ("restart", "by_hand")
 
 
-class CombinedHarm(Harm):
+class CombinedRoundRunner(RoundRunner):
     """Runs a round in which the "active node" is the host of any service, or the remote node."""
 
     def __init__(self, site: CombinedSite, planned: Round, seed: int) -> None:
@@ -48,10 +48,10 @@ class CombinedHarm(Harm):
     def __str__(self) -> str:
         return f"{self._command}; {self._round} (active: {self._active.name}, other: {self._other.name})"
 
-    def do(self) -> None:
+    def inject_faults(self) -> None:
         with contextlib.suppress(*GONE):
             self._commands.append(self._other.spawn(["timeout", ASKS_S, *self._command.split()]))
-        super().do()
+        super().inject_faults()
 
     def end(self) -> None:
         super().end()

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from lab.namespaces.lab import boottime
-from lab.soak.client import PATIENCE_S, noted
+from lab.soak.client import PATIENCE_S, read_acknowledged
 
 PAUSE_S = 0.25
 
@@ -36,7 +36,7 @@ def last_host(acknowledged: Path) -> str:
 
 def lost_writes(acknowledged: Path, stored: Path) -> list[int]:
     """Return the acknowledged writes that were not stored, or whose slot a later acknowledged write has taken."""
-    wanted = {number for number, _ in noted(acknowledged)}
+    wanted = {number for number, _ in read_acknowledged(acknowledged)}
     entries = (line.split() for line in stored.read_text().split("\n")[:-1])
     slots = {slot: int(number) for slot, number in entries if int(number) in wanted}
     return sorted(wanted - set(slots.values()))

@@ -95,7 +95,7 @@ def draw(seed: int, number: int) -> Round:
     return Round(number, device, device_s, rng.choice((1.0, 2.0, 4.0, 10.0)), faults)
 
 
-class Harm:
+class RoundRunner:
     """Injects the faults of one round into the soak cluster."""
 
     def __init__(self, site: Site, planned: Round) -> None:
@@ -108,7 +108,7 @@ class Harm:
     def __str__(self) -> str:
         return str(self._round)
 
-    def do(self) -> None:
+    def inject_faults(self) -> None:
         """Inject all faults and wait until they have ended. The round's fencing and boot delays remain in effect."""
         self._site.boot_s = self._round.boot_s
         self._lab.fencing_delay_s = self._round.device_s if self._round.device == "slow" else 0.0

@@ -11,7 +11,7 @@ from heartbeat.messages import Engine
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
 from lab.namespaces.node import LabError, Node
-from lab.soak.client import noted
+from lab.soak.client import read_acknowledged
 from lab.soak.report import Writes
 
 ADDRESS = "172.16.20.100"
@@ -94,12 +94,12 @@ class Site:
         self._threads: list[threading.Thread] = []
         self._clients: list[subprocess.Popen[str]] = []
         try:
-            self._lay()
+            self._set_up()
         except BaseException:
             self.close()
             raise
 
-    def _lay(self) -> None:
+    def _set_up(self) -> None:
         lab = self.lab
         self._write_files()
         device = lab.shared_disk(256)
@@ -197,7 +197,7 @@ class Site:
 
     def rows(self) -> list[tuple[int, float]]:
         """Return the number and time of each acknowledged row."""
-        return noted(self.acknowledged)
+        return read_acknowledged(self.acknowledged)
 
     def writes(self) -> dict[str, Writes]:
         """Return the acknowledged and lost writes of each service other than the database."""

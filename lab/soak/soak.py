@@ -15,12 +15,12 @@ import msgspec
 from crmd.incidents.records import Outage
 from lab.namespaces.lab import boottime
 from lab.namespaces.node import LabError
-from lab.namespaces.settled import POLL_S, Judge, NotSettled
+from lab.namespaces.settled import POLL_S, NotSettled, RecoveryChecker
 from lab.soak.client import PATIENCE_S
 from lab.soak.combined import CombinedSite
-from lab.soak.combined_rounds import CombinedHarm
+from lab.soak.combined_rounds import CombinedRoundRunner
 from lab.soak.report import RoundResult, SoakResult
-from lab.soak.rounds import Harm, Round, draw
+from lab.soak.rounds import Round, RoundRunner, draw
 from lab.soak.site import MARKERS, SERVICE, Site
 
 REST_S = 180.0
@@ -36,7 +36,7 @@ class Soak:
     def __init__(self, site: Site, seed: int, say: Callable[[str], None]) -> None:
         self._site = site
         self._say = say
-        self._judge = Judge(site.lab, MARKERS, lambda: None, site.members)
+        self._judge = RecoveryChecker(site.lab, MARKERS, lambda: None, site.members)
         self._begun = boottime()
         self.result = SoakResult(seed=seed, nodes=len(site.lab.nodes), rounds=[], engine=site.lab.engine)
 
@@ -68,10 +68,14 @@ class Soak:
 
     def _round(self, planned: Round) -> None:
         site = self._site
-        harm = CombinedHarm(site, planned, self.result.seed) if isinstance(site, CombinedSite) else Harm(site, planned)
+        harm = (
+            CombinedRoundRunner(site, planned, self.result.seed)
+            if isinstance(site, CombinedSite)
+            else RoundRunner(site, planned)
+        )
         self._say(f"{planned.number}: {harm}")
         begun, fencings = boottime(), len(self._site.lab.fencings)
-        harm.do()
+        harm.inject_faults()
         healed = boottime()
         try:
             self._await_rest()

@@ -55,7 +55,7 @@ def with_possible_arrivals(graph: Graph, cluster: Cluster) -> Graph:
     }
     hosts = _hosts_out_of_reach(cluster)
 
-    def told(action: Action) -> Action:
+    def annotated(action: Action) -> Action:
         attributes, source = action.attributes or {}, None
         if action.task == "stop":
             source = sources.get((_name(action), action.node_name or ""))
@@ -65,7 +65,9 @@ def with_possible_arrivals(graph: Graph, cluster: Cluster) -> Graph:
 
     if not sources and not hosts:
         return graph
-    return replace(graph, synapses=tuple(replace(one, actions=tuple(map(told, one.actions))) for one in graph.synapses))
+    return replace(
+        graph, synapses=tuple(replace(one, actions=tuple(map(annotated, one.actions))) for one in graph.synapses)
+    )
 
 
 def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:

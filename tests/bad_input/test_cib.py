@@ -178,7 +178,7 @@ def test_a_node_starts_from_the_last_good_version_beside_a_damaged_edit(
     assert store.point == point
     (kept,) = store.divergences()
     assert store.read_kept(kept.name) == content
-    (told,) = [note.text for note in store.pop_notes() if note.event == "cib.start"][:1]
+    (told,) = [note.text for note in store.take_notes() if note.event == "cib.start"][:1]
     assert f"{path}:{place}: " in told
     assert expected in told
 

@@ -25,7 +25,7 @@ from crmd.recorded.connection_results import CONNECTION
 from crmd.recorded.graph_actions import meta
 from heartbeat.messages import Quorum
 from ipc.timers import TimerFired
-from lab.simulator.policy import PolicyProcess
+from lab.simulator.policy import SchedulerProcess
 from lab.simulator.replacing import replaced
 from lrmd.messages import Operation, OrderStamp, outer_name
 from pengine.constants import PROMOTED
@@ -102,7 +102,7 @@ class ResumedCase(StagedCase):
         has_quorum = self._record.get("have-quorum", "0") in ("1", "true")
         basis = "majority" if has_quorum else "none"
         self.quorum_of = lambda members: Quorum(has_quorum, basis, len(members), len(members), config_writes=True)
-        with replaced((PolicyProcess, "schedule", lambda _self, wanted: ScheduleFailed(wanted.request, "not yet"))):
+        with replaced((SchedulerProcess, "schedule", lambda _self, wanted: ScheduleFailed(wanted.request, "not yet"))):
             self._begin()
             self._connect()
             self.ask(self.acting_dc(), ApplyCib(1, (Request("replace", section="status", xml=self._status()),)))
@@ -142,7 +142,7 @@ class ResumedCase(StagedCase):
             name, container, node = outer_name(name, node.name), launcher.id, launcher.found.running_on[0]
         machine = self.all_machines[node.name]
         if machine.powered:
-            machine.resources.lay(name, container, promoted=resource.found.orig_role == PROMOTED)
+            machine.resources.mark_running(name, container, promoted=resource.found.orig_role == PROMOTED)
             if resource.found.failed:
                 machine.resources.active[name] = "dirty"
 

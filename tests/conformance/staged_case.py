@@ -140,7 +140,7 @@ class StagedCase(Stage):
             if len(nodes) > self.at_most[name]:
                 self.violations.append(f"{name} is active on {', '.join(sorted(nodes))}")
 
-    def _look_for_violations(self) -> None:
+    def _record_violations(self) -> None:
         """They are looked for where something starts."""
 
     def active(self) -> set[Place]:

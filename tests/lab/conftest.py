@@ -14,7 +14,7 @@ from lab.namespaces import corosync
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import HANGS_S
-from lab.observer import Observer, StatusSample
+from lab.observer import StatusRecorder, StatusSample
 from tests.lab import released
 from tests.lab.kept_inputs import KeptInputs
 from tests.results import NO_RETRY
@@ -80,12 +80,12 @@ class TestCluster:
     def __init__(self, lab: Lab, names: list[str]) -> None:
         self.lab = lab
         self.names = names
-        self._observers: dict[str, Observer] = {}
+        self._observers: dict[str, StatusRecorder] = {}
 
-    def observer(self, name: str) -> Observer:
+    def observer(self, name: str) -> StatusRecorder:
         """Return a node's status observer, creating it on first use."""
         if name not in self._observers:
-            self._observers[name] = Observer(lambda: self.lab[name].directories())
+            self._observers[name] = StatusRecorder(lambda: self.lab[name].directories())
         return self._observers[name]
 
     def wait(self, what: str, condition: Callable[[StatusSample], bool], *, on: str, since: int = 0) -> StatusSample:

@@ -13,7 +13,7 @@ import pytest
 from lab.namespaces.chaos import Chaos
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S, LabError
-from lab.namespaces.settled import Judge, NotSettled
+from lab.namespaces.settled import NotSettled, RecoveryChecker
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.seeds import first_seed
 
@@ -34,12 +34,12 @@ def test_cluster_converges_after_random_faults(make_cluster: ClusterMaker, count
     seed = int(os.environ.get("PACEKEEPER_CHAOS_SEED", "0")) or first_seed("the chaos")
     cluster = make_cluster(count, fencing=fencing)
     chaos = Chaos(cluster.lab, random.Random(seed), RESOURCES, fencing=fencing)
-    judge = Judge(cluster.lab, RESOURCES, chaos.start_missing)
+    judge = RecoveryChecker(cluster.lab, RESOURCES, chaos.start_missing)
     sys.stdout.write(f"seed {seed}, {count} nodes, fencing {'on' if fencing else 'off'}\n")
     try:
         for _ in range(ROUNDS):
-            chaos.harm(faults=7)
-            chaos.make_good()
+            chaos.inject_faults(faults=7)
+            chaos.repair_all()
             settle(cluster.lab, chaos, judge)
             if count > 2 or not fencing:
                 # Two nodes that lost each other decide by fencing: the loser may have acknowledged a change.
@@ -49,7 +49,7 @@ def test_cluster_converges_after_random_faults(make_cluster: ClusterMaker, count
         raise AssertionError("\n".join([f"seed {seed}: {error}", *chaos.history])) from error
 
 
-def settle(lab: Lab, chaos: Chaos, judge: Judge) -> None:
+def settle(lab: Lab, chaos: Chaos, judge: RecoveryChecker) -> None:
     """Everything that must hold. Failures are forgotten once, as by an operator: they may ban a resource."""
     took = judge.await_cluster(HANGS_S)
     chaos.put_online()

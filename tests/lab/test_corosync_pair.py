@@ -41,7 +41,7 @@ class Pair:
         options = corosync.CorosyncOptions(TOKEN_MS, lines)
         nodes = {name: lab[name] for name in BOTH}
         for node in nodes.values():
-            text = corosync.lay(node, "logfile /var/log/ha-log\ninitdead 30\n", nodes, options)
+            text = corosync.write_files(node, "logfile /var/log/ha-log\ninitdead 30\n", nodes, options)
             node.file("/etc/ha.d/ha.cf").write_text(text)
 
     def state(self, name: str) -> ClusterState | None:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.loopback import NODES, LoopbackStage
+from lab.loopback import NODES, LoopbackDemo
 from lab.namespaces.lab import available, detach_disks
 
 ROOT = Path(__file__).parents[2]
@@ -121,7 +121,7 @@ def test_nodes_exit_when_the_demo_is_killed(place: Path) -> None:
 
 @pytest.mark.long(seconds=25, watches=("lab/loopback.py", "lab/console.py", "console/web/other_consoles.py"))
 def test_loopback_console_shows_the_history_of_both_nodes(tmp_path: Path) -> None:
-    stage = LoopbackStage(ROOT / "examples/web-ha")
+    stage = LoopbackDemo(ROOT / "examples/web-ha")
     try:
         stage.start()
         address, jar = stage.console(NODES[0]), str(tmp_path / "jar")

@@ -55,9 +55,9 @@ class Site:
     def wait(self, what, condition) -> None:
         observer = self.cluster.observer("node1")
         try:
-            self.lab.wait_for(what, lambda: any(map(condition, observer.sights()[-1:])), WAIT_S)
+            self.lab.wait_for(what, lambda: any(map(condition, observer.samples()[-1:])), WAIT_S)
         except BaseException as error:
-            error.add_note(f"{observer.sights()[-1:]}\n--- log of db7\n{self.machine.log()[-4000:]}")
+            error.add_note(f"{observer.samples()[-1:]}\n--- log of db7\n{self.machine.log()[-4000:]}")
             raise
 
     def placed(self, **where: str | tuple[str | None, ...] | None) -> None:

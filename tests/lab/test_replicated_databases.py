@@ -7,7 +7,7 @@ from contextlib import contextmanager
 import pytest
 
 from lab.namespaces.lab import CLIENT_ADDRESS
-from lab.soak.client import noted
+from lab.soak.client import read_acknowledged
 from lab.soak.site import binaries, lacking
 from tests.lab.debian_site import Site, cluster
 from tests.manual import Block, block
@@ -54,8 +54,8 @@ class Rows:
             client.communicate()
 
     def go_on_and_are_all_there(self) -> None:
-        before = len(noted(self._acknowledged))
-        self._site.wait("rows are written", lambda: len(noted(self._acknowledged)) > before)
+        before = len(read_acknowledged(self._acknowledged))
+        self._site.wait("rows are written", lambda: len(read_acknowledged(self._acknowledged)) > before)
         assert self._site.lab.client.run(self._command("missing")).stdout.split() == []
 
 

@@ -18,7 +18,7 @@ import msgspec
 
 from ipc.lazy_import import on_demand
 from lab.mutation import mutate_on_import
-from lab.simulator.scenario import COMBINED, OF_HISTORIES, ON_COROSYNC, SEEDS
+from lab.simulator.scenario import COMBINED, LINEARIZABILITY_SEEDS, ON_COROSYNC, SEEDS
 
 if TYPE_CHECKING:
     from lab.simulator import runner
@@ -92,7 +92,7 @@ def main() -> int:
     parser.add_argument("--combined", action="store_true", help="search the combined seeds")
     options = parser.parse_args()
     mutations, chance = read(options.file), random.Random(0)
-    family = COMBINED if options.combined else OF_HISTORIES if options.histories else None
+    family = COMBINED if options.combined else LINEARIZABILITY_SEEDS if options.histories else None
     seeds = [family[each] if family else chance.randrange(SEEDS) for each in range(options.seeds)]
     chosen = {name: each for name, each in mutations.items() if options.only in f"{name} {each.file}" and not each.why}
     with fresh_processes(options.jobs) as pool:

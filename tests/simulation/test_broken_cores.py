@@ -4,7 +4,7 @@ import pytest
 
 from lab.simulator.replacing import NothingToReplace, replaced
 from lab.simulator.runner import run_seed
-from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_HABITS, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS
+from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_MISBEHAVIOUR, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS
 from tests.simulation.broken_cores import agents_and_devices, arbiter, general, migration, watchdog
 
 pytestmark = pytest.mark.simulation
@@ -26,11 +26,11 @@ CAUGHT_BY: dict[str, tuple[int, ...]] = {
     "actions_do_not_wait_for_their_inputs": (0, 1, 2),
     "leftovers_not_awaited": (17, 33),
     "pending_operations_ignored_by_scheduler": (0, 1, 6),
-    "reboot_unfences_the_node": (FIRST_WITH_HABITS + 412, FIRST_WITH_HABITS + 1075),
-    "fencing_levels_are_case_sensitive": (FIRST_WITH_HABITS + 81, FIRST_WITH_HABITS + 132),
-    "stop_uses_current_parameters": (FIRST_WITH_HABITS + 3, FIRST_WITH_HABITS + 7),
-    "reserved_exit_code_loses_the_result": (FIRST_WITH_HABITS + 71, FIRST_WITH_HABITS + 81),
-    "stop_ignores_a_busy_resource": (FIRST_WITH_HABITS + 5, FIRST_WITH_HABITS + 62),
+    "reboot_unfences_the_node": (FIRST_WITH_MISBEHAVIOUR + 412, FIRST_WITH_MISBEHAVIOUR + 1075),
+    "fencing_levels_are_case_sensitive": (FIRST_WITH_MISBEHAVIOUR + 81, FIRST_WITH_MISBEHAVIOUR + 132),
+    "stop_uses_current_parameters": (FIRST_WITH_MISBEHAVIOUR + 3, FIRST_WITH_MISBEHAVIOUR + 7),
+    "reserved_exit_code_loses_the_result": (FIRST_WITH_MISBEHAVIOUR + 71, FIRST_WITH_MISBEHAVIOUR + 81),
+    "stop_ignores_a_busy_resource": (FIRST_WITH_MISBEHAVIOUR + 5, FIRST_WITH_MISBEHAVIOUR + 62),
     "failover_before_the_watchdog_fires": (FIRST_WITH_WATCHDOGS + 1, FIRST_WITH_WATCHDOGS + 2),
     "isolated_node_feeds_its_watchdog": (FIRST_WITH_WATCHDOGS + 4,),
     "arbiter_grants_every_vote": (FIRST_OF_TWO + 2,),
@@ -61,7 +61,7 @@ def test_a_replacement_must_match_an_existing_function() -> None:
 @pytest.mark.parametrize("name", CORES)
 def test_a_broken_core_violates_an_invariant(name: str) -> None:
     modules = (
-        (agents_and_devices, FIRST_WITH_HABITS),
+        (agents_and_devices, FIRST_WITH_MISBEHAVIOUR),
         (watchdog, FIRST_WITH_WATCHDOGS),
         (arbiter, FIRST_OF_TWO),
         (migration, FIRST_WITH_ROUTINES),

@@ -8,10 +8,10 @@ import pytest
 
 from lab.simulator import campaign
 from lab.simulator.combined import features
-from lab.simulator.fault_counter import Hits
+from lab.simulator.fault_counter import FaultCounter
 from lab.simulator.fault_storm import StormCluster
 from lab.simulator.runner import SeedResult
-from lab.simulator.scenario import COMBINED, OF_HISTORIES, Fault, make
+from lab.simulator.scenario import COMBINED, LINEARIZABILITY_SEEDS, Fault, make
 from lab.simulator.world import World
 
 pytestmark = pytest.mark.simulation
@@ -73,19 +73,19 @@ def test_the_first_seeds_draw_every_pair_of_features():
 
 
 def test_a_fault_without_effect_is_not_counted():
-    world = World(OF_HISTORIES[1])
+    world = World(LINEARIZABILITY_SEEDS[1])
     cluster = StormCluster(world, make(world.seed))
-    hits = Hits(cluster)
+    hits = FaultCounter(cluster)
 
     def count(kind):
         hits.inject(Fault(world.now, kind, 1))
-        hits.look()
+        hits.poll()
         return world.reached["hits"]
 
     assert [count(kind) for kind in ("power_cut", "kill_crmd", "resource_crash", "stop_fails", "isolate")] == [0] * 5
     for machine in cluster.machines.values():
         machine.power_on()
     world.run(1_000)
-    hits.look()
+    hits.poll()
     assert world.reached["hits"] == world.reached["hit isolate"] == 1
     assert [count("kill_lrmd"), count("kill_lrmd")] == [2, 2]

@@ -103,8 +103,8 @@ def test_a_half_writes_only_if_it_has_the_changes_of_the_other_half(together_ms,
 def test_only_rings_that_deliver_extend_the_time_in_which_a_dropped_node_must_leave_its_view():
     ring = ScriptedRing(2, two_node=True)
     watch, bound_ms = ring.group_watch.nodes["n1"], ring.group_watch.dropped_ms
-    given = watch.given
-    watch.given = lambda event: isinstance(event, GroupDelivered) or given(event)
+    given = watch.record_event
+    watch.record_event = lambda event: isinstance(event, GroupDelivered) or given(event)
     watch.is_dropped(watch.view.number, "n2", ring.world.now)
 
     def form_rings(*delivered):

@@ -4,7 +4,7 @@ import pytest
 
 from lab.simulator.__main__ import failures, fresh, run_many, summary, unreached
 from lab.simulator.checks.linearizability import Read, Write, wrong_reads, wrong_writes
-from lab.simulator.scenario import OF_HISTORIES
+from lab.simulator.scenario import LINEARIZABILITY_SEEDS
 from tests.seeds import FULL
 
 pytestmark = pytest.mark.simulation
@@ -60,6 +60,6 @@ def test_reads_are_checked_against_earlier_reads_and_own_writes(reads, words):
 @pytest.mark.long(seconds=20, watches=("cib/replica.py", "cib/replication/", "lab/simulator/"))
 @pytest.mark.timeout(0)
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
-    results = run_many(fresh(300, OF_HISTORIES) if FULL else OF_HISTORIES[:20], 2, None)
+    results = run_many(fresh(300, LINEARIZABILITY_SEEDS) if FULL else LINEARIZABILITY_SEEDS[:20], 2, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)

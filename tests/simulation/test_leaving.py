@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from lab.simulator.cluster import SimulatedCluster
-from lab.simulator.scenario import FIRST_WITH_HABITS, make, names
+from lab.simulator.scenario import FIRST_WITH_MISBEHAVIOUR, make, names
 from lab.simulator.world import World
 
 pytestmark = pytest.mark.simulation
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.simulation
 @pytest.mark.parametrize("victim", ["its controller", "its executor", "the DC"])
 def test_a_shutdown_completes_if_a_process_dies_while_the_permission_is_in_transit(victim):
     world = World(1, verbose=True)
-    scenario = replace(make(FIRST_WITH_HABITS), nodes=names(3), fencing=False, faults=(), marks_at_ms=())
+    scenario = replace(make(FIRST_WITH_MISBEHAVIOUR), nodes=names(3), fencing=False, faults=(), marks_at_ms=())
     cluster = SimulatedCluster(world, scenario)
     cluster.start()
     world.run(12_000)

@@ -7,7 +7,7 @@ import pytest
 from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.replacing import replaced
-from lab.simulator.scenario import FIRST_WITH_HABITS, MOVABLE, make
+from lab.simulator.scenario import FIRST_WITH_MISBEHAVIOUR, MOVABLE, make
 from lab.simulator.world import World
 from lrmd.executor import Executor
 
@@ -19,7 +19,7 @@ LEAVES_MS = 40_000
 def has_left(seed: int) -> bool:
     """Whether the node ends, and the others take that for a good end."""
     world = World(seed, verbose=True)
-    scenario = replace(make(FIRST_WITH_HABITS + seed), fencing=False, faults=(), marks_at_ms=(), stop_grace_ms=0)
+    scenario = replace(make(FIRST_WITH_MISBEHAVIOUR + seed), fencing=False, faults=(), marks_at_ms=(), stop_grace_ms=0)
     cluster = SimulatedCluster(world, scenario)
     cluster.start()
     world.run(25_000)

@@ -20,7 +20,7 @@ from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from ipc.files.node_directories import CONFIG_VARIABLE
 from lab.drill.__main__ import answers
-from lab.drill.dependencies import needs_of
+from lab.drill.dependencies import infer_dependencies
 from manage.backend import FileBackend
 from manage.common.failure import Failure
 from manage.configuration.working_copy import WorkingCopy
@@ -230,7 +230,7 @@ def test_similar_findings_are_reported_once_with_the_simplest_seed():
 )
 def test_dependencies_are_inferred_from_parameters(user, base, is_needed):
     both = [ConfiguredResource(name, "ocf", "heartbeat", *each, {}, "") for name, each in (("u", user), ("b", base))]
-    assert [(each.user, each.base) for each in needs_of(both)] == [("u", "b")] * is_needed
+    assert [(each.user, each.base) for each in infer_dependencies(both)] == [("u", "b")] * is_needed
 
 
 FILES = (

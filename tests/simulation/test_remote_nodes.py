@@ -224,7 +224,7 @@ def test_a_remote_node_is_probed_or_fenced_at_its_first_use_however_late(is_reac
     held = '<nvpair id="held" name="maintenance-mode" value="true"/></cluster_property_set>'
     stage = Stage("a", "b", cib=text.replace("</cluster_property_set>", held), remotes=REMOTES)
     stage.boot("a", *REMOTES)
-    stage.remotes["r1"].resources.lay("db")
+    stage.remotes["r1"].resources.mark_running("db")
     stage.run(10)
     stage.install("a")
     stage.run(3_000)

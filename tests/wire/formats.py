@@ -66,7 +66,7 @@ FORMATS = {
         "cib.store_start:StoreRecord",
     ),
     "disk: history of the CIB": (JSON, "cib.replication.history:_Record", "cib.history:_Record"),
-    "disk: a CIB that was set aside": (JSON, "cib.store:ConflictingCopy", "cib.store:KeptCib"),
+    "disk: a CIB that was set aside": (JSON, "cib.store:KeptCib"),
     "disk: the executor's head": (PACKED, "lrmd.run_directory:SavedHead"),
     "disk: the executor's resources": (PACKED, "lrmd.run_directory:SavedResource"),
     "disk: the executor's operations": (

@@ -47,9 +47,9 @@ class GroupWatch(Watch):
         self.node_ids = dict(zip(scenario.nodes, scenario.corosync.node_ids, strict=True))
         self.dropped_ms = 2 * scenario.deadtime_ms + scenario.corosync.device_ms
         """How long a node may keep a view after its peers have excluded it (bounded-exclusion)."""
-        world.after(STAYS_MS, self._look)
+        world.after(STAYS_MS, self._check_deliveries)
 
-    def of(self, process: ProcessView, name: str) -> NodeWatch:
+    def watch_process(self, process: ProcessView, name: str) -> NodeWatch:
         """Create the checker for a new heartbeat process."""
         watch = self.nodes[name] = NodeWatch(self, process, name)
         return watch
@@ -62,8 +62,8 @@ class GroupWatch(Watch):
             return "a proposed view has not been agreed"
         return "a view has just been installed" if self.world.now - self.changed_at < STAYS_MS else ""
 
-    def _look(self) -> None:
-        self.world.after(STAYS_MS, self._look)
+    def _check_deliveries(self) -> None:
+        self.world.after(STAYS_MS, self._check_deliveries)
         bound = 2 * self.dropped_ms
         for key, waiting in list(self.under_way.items()):
             sender, receiver, number = key
@@ -127,7 +127,7 @@ class NodeWatch:
             if self.view is not None and self.process.alive:
                 self._fail("pause-detection", f"is still in view {self.view.number} after a pause of {duration_ms} ms")
 
-    def given(self, event: CorosyncEvent) -> None:
+    def record_event(self, event: CorosyncEvent) -> None:
         """Record an event before the core receives it."""
         if isinstance(event, QuorumSaid):
             self._refused = None if event.quorate else event
@@ -144,13 +144,13 @@ class NodeWatch:
                     waiting = self._all.under_way.setdefault((self._me, member, sent.view), deque())
                     waiting.append((self._world.now, sent.payload))
 
-    def asked(self, effect: CorosyncEffect, on_disk: DurableState) -> None:
+    def check_effect(self, effect: CorosyncEffect, on_disk: DurableState) -> None:
         """Check an effect before it is performed."""
         match effect:
             case Multicast(Standing() as standing):
-                self._says(standing, on_disk)
-            case Multicast(Goodbye(life)):
-                self._all.goodbyes.add(life)
+                self._check_status(standing, on_disk)
+            case Multicast(Goodbye(incarnation)):
+                self._all.goodbyes.add(incarnation)
             case TellExecutor(ViewState() as state):
                 self._told_executor = state.number
             case ToController(Delivered() as message):
@@ -160,7 +160,7 @@ class NodeWatch:
             case ToController(ViewLost()):
                 self._holds(None)
             case ToController(QuorumChanged(quorum)):
-                self._judges(quorum)
+                self._check_quorum(quorum)
 
     def handled(self, event: CorosyncEvent) -> None:
         """Check that a loss of quorum was reported.
@@ -168,20 +168,21 @@ class NodeWatch:
         A node that has announced its leave has no executor and is exempt.
         """
         if isinstance(event, QuorumSaid) and not event.quorate and self._me not in self._all.goodbyes:
-            self._judges(self._quorum)
+            self._check_quorum(self._quorum)
 
-    def _says(self, standing: Standing, on_disk: DurableState) -> None:
-        life = self._me = standing.sender
-        if life.generation > on_disk.generation or self._all.lives.setdefault(life, self) is not self:
+    def _check_status(self, standing: Standing, on_disk: DurableState) -> None:
+        incarnation = self._me = standing.sender
+        if incarnation.generation > on_disk.generation or self._all.lives.setdefault(incarnation, self) is not self:
             self._fail(
-                "unique-incarnation", f"uses generation {life.generation}, which is not on its disk or was used before"
+                "unique-incarnation",
+                f"uses generation {incarnation.generation}, which is not on its disk or was used before",
             )
-        if life.generation <= self._over:
-            self._fail("pause-detection", f"uses generation {life.generation}, which a pause has ended")
+        if incarnation.generation <= self._over:
+            self._fail("pause-detection", f"uses generation {incarnation.generation}, which a pause has ended")
         if (proposal := standing.proposal) is not None:
             self.proposed = proposal.number
-            first = self._all.proposals.setdefault((self._name, proposal.number), (life, proposal))
-            if proposal.number > on_disk.voted or first != (life, proposal):
+            first = self._all.proposals.setdefault((self._name, proposal.number), (incarnation, proposal))
+            if proposal.number > on_disk.voted or first != (incarnation, proposal):
                 self._fail(
                     "monotonic-views",
                     f"proposes view {proposal.number}, which is not on its disk or was proposed before",
@@ -204,7 +205,7 @@ class NodeWatch:
         for member in before.members if before is not None else ():
             assert before is not None
             self._accounts_for(member, before, message)
-        self._judges(message.quorum)
+        self._check_quorum(message.quorum)
 
     def _accounts_for(self, member: Member, before: View, message: ViewInstalled) -> None:
         view = message.view
@@ -236,7 +237,7 @@ class NodeWatch:
             self._fail("bounded-exclusion", f"is still in view {number}, although {by} excluded it at {at} ms")
         self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
 
-    def _judges(self, quorum: Quorum) -> None:
+    def _check_quorum(self, quorum: Quorum) -> None:
         self._quorum = quorum
         if self.view is None:
             return
@@ -245,7 +246,7 @@ class NodeWatch:
             self._fail(
                 "quorum-with-view", f"has quorum in view {self.view.number}, which votequorum does not give to {ring}"
             )
-        self._all.membership.judged_on_corosync(self._me, quorum)
+        self._all.membership.check_corosync_quorum(self._me, quorum)
 
     def _delivers(self, message: Delivered) -> None:
         if self.view is None or message.view != self.view.number or message.sender not in self.view.members:

@@ -79,8 +79,10 @@ class FencingWatch(Watch):
         ):
             text = f"{by.name} fences {target.name} again, although it has been off since {done.by.name} fenced it"
             self.fail(Invariant.SINGLE_FENCING, text)
-        life = target.messaging if _sees(by, target) else None
-        reset = _Reset(by, by.controller, by.executor, self.world.now, target.boots, life, _last_seen(by, target.name))
+        incarnation = target.messaging if _sees(by, target) else None
+        reset = _Reset(
+            by, by.controller, by.executor, self.world.now, target.boots, incarnation, _last_seen(by, target.name)
+        )
         self._under_way.setdefault(target.name, []).append(reset)
 
     def _knows(self, by: MachineView, target: str, done: _Reset) -> bool:

@@ -20,7 +20,7 @@ class MembershipWatch(Watch):
         self._views: dict[ViewId, View] = {}
         self._view_of: dict[str, View] = {}
         self._newest: dict[str, int] = {}
-        self._lives: dict[tuple[str, int], int] = {}
+        self._incarnations: dict[tuple[str, int], int] = {}
         self._votes: dict[tuple[str, int], str] = {}
         self._met_majority: set[Member] = set()
         self._had_quorum: set[View] = set()
@@ -37,7 +37,7 @@ class MembershipWatch(Watch):
                 Invariant.REPLICA_AGREEMENT,
                 f"{node} uses generation {generation}, but has only {on_disk.generation} on disk",
             )
-        if self._lives.setdefault((node, generation), process) != process:
+        if self._incarnations.setdefault((node, generation), process) != process:
             self.fail(Invariant.REPLICA_AGREEMENT, f"{node} reuses generation {generation}")
         if isinstance(packet, Accept):
             self._voted(node, packet.view, on_disk)
@@ -91,39 +91,40 @@ class MembershipWatch(Watch):
         self._view_of[node] = view
         self.world.reached["views"] += 1
 
-    def judged(self, life: Member, quorum: Quorum) -> None:
+    def judged(self, incarnation: Member, quorum: Quorum) -> None:
         """Check a node's quorum state.
 
         An incarnation that was never in a majority may have missed a change, so it must not write.
         """
-        view = self._view_of.get(life.name)
+        view = self._view_of.get(incarnation.name)
         if quorum.basis == "majority" and (view is None or not self.is_majority(view)):
-            self.fail(Invariant.SINGLE_DC, f"{life.name} wrongly treats {view} as a majority")
-        if quorum.config_writes and life not in self._met_majority:
+            self.fail(Invariant.SINGLE_DC, f"{incarnation.name} wrongly treats {view} as a majority")
+        if quorum.config_writes and incarnation not in self._met_majority:
             self.fail(
                 Invariant.DURABILITY,
-                f"{life.name} allows configuration changes, but has not been in a majority since it started",
+                f"{incarnation.name} allows configuration changes, but has not been in a majority since it started",
             )
 
-    def judged_on_corosync(self, life: Member, quorum: Quorum) -> None:
+    def check_corosync_quorum(self, incarnation: Member, quorum: Quorum) -> None:
         """Check a node's quorum state on Corosync.
 
         A minority must never write. Half of the nodes may write only if one of them was in a view that could.
         """
-        view = self._view_of[life.name]
+        view = self._view_of[incarnation.name]
         if quorum.quorate:
             self._had_quorum.add(view)
         if quorum.basis == "majority" and not self.is_majority(view):
-            self.fail(Invariant.SINGLE_DC, f"{life.name} wrongly treats {view} as a majority")
+            self.fail(Invariant.SINGLE_DC, f"{incarnation.name} wrongly treats {view} as a majority")
         if quorum.config_writes and not self.is_majority(view):
             self.world.reached["halves that could write"] += 1
             if 2 * len(view.members) < self.size or self._wrote.isdisjoint(view.members):
                 self.fail(
                     Invariant.DURABILITY,
-                    f"{life.name} allows configuration changes in {view}, which does not descend from a majority",
+                    f"{incarnation.name} allows configuration changes in {view}, "
+                    "which does not descend from a majority",
                 )
         if quorum.config_writes:
-            self._wrote.add(life)
+            self._wrote.add(incarnation)
 
     def has_quorum(self, view: View) -> bool:
         """Return whether a view has ever had quorum."""

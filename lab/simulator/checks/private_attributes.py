@@ -40,7 +40,7 @@ class PrivateWatch(Watch):
         super().__init__(world, scenario)
         self._members = members
         self._last: dict[str, _Noted] = {}
-        self._lives: dict[tuple[str, int], int] = {}
+        self._incarnations: dict[tuple[str, int], int] = {}
         """For each node and value, the generation in which the value was set."""
         self._owed: dict[tuple[str, int, int, int, int], dict[str, int]] = {}
         """The minimum values that an action must see, by DC, view, round, transition and action."""
@@ -51,8 +51,8 @@ class PrivateWatch(Watch):
             node, term = controller.node, controller.term()
             machine = self._members.get(term.dc)
             dc = None if machine is None else machine.controller
-            noted = self._last[node] = _Noted(reply.id, controller.lives()[node], term, controller, dc)
-            self._lives[node, noted.value] = noted.life
+            noted = self._last[node] = _Noted(reply.id, controller.generations()[node], term, controller, dc)
+            self._incarnations[node, noted.value] = noted.life
             self.world.reached["private attributes"] += 1
 
     def noted(self, dc: ControllerView, note: Note) -> None:
@@ -69,7 +69,7 @@ class PrivateWatch(Watch):
         stamp, key = order.stamp, TransitionKey.parse(order.operation.transition_key)
         if key is None or not stamp.view or not self._last:
             return  # A node without a view stops its resources by itself and cannot know the membership.
-        here, lives = member.node, member.lives()
+        here, incarnations = member.node, member.generations()
         owed = self._owed.pop((stamp.dc, stamp.view, stamp.round, key.transition, key.action), {})
         for node in self.scenario.nodes:
             value = int(member.private(node).get(POSITION, 0))
@@ -80,7 +80,7 @@ class PrivateWatch(Watch):
                 self.fail(
                     Invariant.PRIVATE_ATTRIBUTES, f"{text}, which had set {owed[node]} before the action was requested"
                 )
-            if self._lives.get((node, value), lives.get(node)) != lives.get(node):
+            if self._incarnations.get((node, value), incarnations.get(node)) != incarnations.get(node):
                 self.fail(
                     Invariant.PRIVATE_ATTRIBUTES, f"{here} reads {value} for {node}, which an earlier incarnation set"
                 )
@@ -93,4 +93,4 @@ def _is_kept(node: str, noted: _Noted, dc: ControllerView) -> bool:
     """Return whether the DC must know a value, because it made the change or the writer has joined it."""
     writer, term = noted.controller, dc.term()
     serves = writer.alive and bool(writer.core.dc) and writer.term() == term
-    return (noted.dc is dc and noted.term == term) or (serves and writer.lives()[node] == noted.life)
+    return (noted.dc is dc and noted.term == term) or (serves and writer.generations()[node] == noted.life)

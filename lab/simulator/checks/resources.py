@@ -245,14 +245,14 @@ class ResourceWatch(Watch):
                 claims.remove(node)
         self._left = {name: holder for name, holder in self._left.items() if holder != node or name in active}
 
-    def left(self, life: Member, active: Collection[str]) -> None:
+    def left(self, incarnation: Member, active: Collection[str]) -> None:
         """Record a clean leave and the resources left running. Peers learn nothing from a node that was in no view."""
-        node = life.name
+        node = incarnation.name
         for resource, claims in self._claims.items():
             if node in claims and resource not in active:
                 claims.remove(node)
         view = self._membership.view_of(node)
-        if view is None or life not in view.members:
+        if view is None or incarnation not in view.members:
             return
         self._told[node] = frozenset(view.names), max(0, len(self._membership.majorities) - 1)
         for resource in active:

@@ -14,7 +14,7 @@ ENDS = ("stop", "monitor", "demote")
 """The actions that are allowed without quorum."""
 
 
-class OrderWatch(Watch):
+class SingleDcWatch(Watch):
     """Checks every action request that an executor accepts."""
 
     def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:

@@ -9,10 +9,10 @@ from heartbeat.packets import WITHOUT_ARBITER
 from lab.simulator.checks.invariant import Invariant, Watch
 
 
-class PairWatch(Watch):
+class SingleSurvivorWatch(Watch):
     """Checks a two-node cluster with an arbiter whenever a node's quorum changes."""
 
-    def judged(self, cores: Iterable[HeartbeatNode]) -> None:
+    def check_quorum(self, cores: Iterable[HeartbeatNode]) -> None:
         """Check the running cores. Both may continue alone only if both had agreed to work without the arbiter."""
         if self.scenario.third_party != "arbiter":
             return

@@ -11,9 +11,9 @@ from lab.simulator.checks.membership import MembershipWatch
 from lab.simulator.checks.private_attributes import PrivateWatch
 from lab.simulator.checks.remote_fencing import RemoteWatch
 from lab.simulator.checks.resources import ResourceWatch
-from lab.simulator.checks.single_dc import OrderWatch
-from lab.simulator.checks.single_survivor import PairWatch
-from lab.simulator.checks.transition_isolation import BesideWatch
+from lab.simulator.checks.single_dc import SingleDcWatch
+from lab.simulator.checks.single_survivor import SingleSurvivorWatch
+from lab.simulator.checks.transition_isolation import IsolationWatch
 from lab.simulator.inspection import MachineView
 from lab.simulator.scenario import Scenario, configuration
 from lab.simulator.world import World
@@ -29,12 +29,12 @@ class Invariants(Watch):
         """The members' machines, which the cluster adds once it has created them."""
         self.membership = MembershipWatch(world, scenario)
         self.resources = ResourceWatch(world, scenario, self.membership)
-        self.orders = OrderWatch(world, scenario, self.membership)
+        self.orders = SingleDcWatch(world, scenario, self.membership)
         self.cib = CibWatch(world, scenario, self.membership)
         self.fencing = FencingWatch(world, scenario, self.members)
         self.executor = ExecutorWatch(world, scenario)
-        self.pair = PairWatch(world, scenario)
+        self.pair = SingleSurvivorWatch(world, scenario)
         self.private = PrivateWatch(world, scenario, self.members)
         self.remotes = RemoteWatch(world, scenario)
         self.interruption = InterruptionWatch(world, scenario)
-        self.beside = BesideWatch(world, scenario, content or configuration(scenario))
+        self.isolation = IsolationWatch(world, scenario, content or configuration(scenario))

@@ -15,7 +15,7 @@ from pengine.incremental.resource_components import Components
 from pengine.unpack import unpack
 
 
-class BesideWatch(Watch):
+class IsolationWatch(Watch):
     """Compares each new operation with the operations in progress under the same DC."""
 
     def __init__(self, world: World, scenario: Scenario, content: bytes) -> None:

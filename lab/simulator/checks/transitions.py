@@ -57,7 +57,7 @@ class TransitionWatch(Watch):
     def _note_lost_starts(self, transition: int) -> None:
         pending = "lrm/*/lrm_resource[@class='stonith']/lrm_rsc_op[@operation='start'][@op-status='-1']/.."
         for row in self._dc.core.document.root.iterfind("status/node_state"):
-            if row.get("uname") not in self._dc.lives() or row.get("join") != "member":
+            if row.get("uname") not in self._dc.generations() or row.get("join") != "member":
                 for device in row.iterfind(pending):
                     self._invariants.resources.start_was_lost(device.get("id", ""), transition, self._uuid)
 

@@ -48,11 +48,11 @@ class ViewWatch(Watch):
         if sender in self._heard_at:
             self._heard_at[sender] = self.world.now
             if packet.installed >= self._view.number and packet.view != view_id(self._view):
-                self._is_over(f"{sender.name} has left it")
+                self._mark_outdated(f"{sender.name} has left it")
         elif any(member.name == sender.name and member < sender for member in self._heard_at):
-            self._is_over(f"{sender.name} has restarted")
+            self._mark_outdated(f"{sender.name} has restarted")
 
-    def _is_over(self, why: str) -> None:
+    def _mark_outdated(self, why: str) -> None:
         self._over = self._over or (self.world.now, why)
 
     def sent(self, packet: Packet) -> None:
@@ -60,7 +60,7 @@ class ViewWatch(Watch):
         if isinstance(packet, Accept):
             self._voted(packet)
         elif isinstance(packet, Heartbeat) and packet.view is not None:
-            self._goes_on(packet.view)
+            self._check_still_current(packet.view)
 
     def _voted(self, vote: Accept) -> None:
         """Check that a proposal names the voter's previous view correctly. Peers use this to detect missed views."""
@@ -73,7 +73,7 @@ class ViewWatch(Watch):
                 f"{self._node} votes for {vote.view}, which lists its previous view as {said} instead of {true}",
             )
 
-    def _goes_on(self, view: ViewId) -> None:
+    def _check_still_current(self, view: ViewId) -> None:
         """Check that the node keeps a view for at most deadtime after it could know that the view is outdated."""
         deadtime = self.scenario.deadtime_ms
         signs = [(at + deadtime, f"{member.name} is silent") for member, at in self._heard_at.items()]

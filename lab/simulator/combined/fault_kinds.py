@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from lab.simulator.scenario import BETWEEN_TWO, GUEST, HARMLESS, KINDS, OF_COROSYNC, REMOTES, Scenario
+from lab.simulator.scenario import COROSYNC_FAULTS, GUEST, HARMLESS, KINDS, REMOTES, TWO_NODE_FAULTS, Scenario
 
 _OF_OWNERS = ("owner_dies", "dc_dies", "owners_controller_dies", "owner_stops", "owner_split_off")
 _OF_LINKS = ("cut_from_owner", "cut_from_some", "cut_from_all", "split_off_with_owner")
@@ -35,9 +35,9 @@ def storm_kinds(scenario: Scenario) -> tuple[str, ...]:
     kinds = [kind for kind in kinds if kind not in ("move_preference", "standby")]  # part of "request"
     kinds.append("kill_heartbeat_and_lrmd")
     if scenario.third_party:
-        kinds += _weighted(BETWEEN_TWO)
+        kinds += _weighted(TWO_NODE_FAULTS)
     if scenario.corosync is not None:
-        kinds += _weighted(OF_COROSYNC) + ["third_party_cut"] * 3 * bool(scenario.corosync.device_votes)
+        kinds += _weighted(COROSYNC_FAULTS) + ["third_party_cut"] * 3 * bool(scenario.corosync.device_votes)
     if scenario.remotes:
         kinds += (*_OF_OWNERS, *_OF_REMOTES * 2, *_OF_LINKS * 2 * may_cut_links(scenario))
         kinds += ["owners_controller_stalls"] * may_stall_members(scenario)

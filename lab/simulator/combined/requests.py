@@ -182,7 +182,7 @@ class Requests:
     def delete(self) -> Procedure:
         """Delete a running member of the group."""
         name = layout.current_id(self._cib, MOVABLE)
-        self._cluster.invariants.beside.untie(name)
+        self._cluster.invariants.isolation.untie(name)
         request = Request(op="delete", xpath=f"//primitive[@id='{name}']")
         return Procedure(f"delete {name}", [self._apply(request)], self._named(name))
 
@@ -193,7 +193,7 @@ class Requests:
         if name == BUNDLED:
             request = Request("modify", xpath="//podman", xml=f'<podman replicas="{size}"/>'.encode())
             removed = layout.replica(layout.current_id(self._cib, BUNDLE), 1)
-            self._cluster.invariants.beside.untie(*removed)
+            self._cluster.invariants.isolation.untie(*removed)
             ended = self._named(*removed)
         else:
             request = Request("modify", "resources", xml=f'<nvpair id="{CLONE}-clone-max" value="{size}"/>'.encode())
@@ -227,7 +227,7 @@ class Requests:
 
     def _renaming(self, old: str, parts: list[str]) -> Procedure:
         new = old.removeprefix(RENAMED) if old.startswith(RENAMED) else RENAMED + old
-        self._cluster.invariants.beside.untie(*parts)
+        self._cluster.invariants.isolation.untie(*parts)
         requests = [
             Request("replace", section, xml=serialise(element).replace(f'"{old}"'.encode(), f'"{new}"'.encode()))
             for section in ("resources", "constraints")

@@ -10,7 +10,7 @@ from lab.simulator.agents import AgentFault
 from lab.simulator.combined import layout
 from lab.simulator.combined.fault_kinds import may_cut_links
 from lab.simulator.fault_storm import StormCluster
-from lab.simulator.faults.live_migration import BEGINS_WITHIN_MS, Journey
+from lab.simulator.faults.live_migration import BEGINS_WITHIN_MS, DisturbedMigration
 from lab.simulator.faults.remote_nodes import kill_both
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lab.simulator.nodes.process import SimulatedProcess
@@ -42,10 +42,10 @@ class Sequences:
         if source is None:
             return f"{name} (runs nowhere)"
         target = rng.choice([each for each in hosts if each is not source])
-        journey = Journey(cluster, name, source, target, rng)
+        journey = DisturbedMigration(cluster, name, source, target, rng)
         possible = [
             (text, mishap)
-            for text, mishap in journey.mishaps() + journey.rough_mishaps()
+            for text, mishap in journey.disturbances() + journey.severe_disturbances()
             if may_cut_links(scenario) or not any(text == f"{role} is cut off" for role in journey.remote_roles())
         ]
         mishaps = rng.choices(possible, k=rng.randint(0 if journey.remote_roles() else 1, 3))
@@ -73,7 +73,7 @@ class Sequences:
         for way in ways:
             cluster.network.cut(*way)
         duration = 8_000 if self._scenario.fencing else ISOLATION_MS
-        self._world.after(duration, partial(cluster.network.mend, ways))
+        self._world.after(duration, partial(cluster.network.restore_paths, ways))
         self.busy_until = self._world.now + duration
         kinds = ("kill_both_remote_processes", "kill_both_remote_processes", "kill_remoted", "kill_remote_lrmd")
         for kind in rng.sample((*kinds, "remoted_stalls", "kill_crmd", "dc_dies"), 2):

@@ -56,7 +56,7 @@ class CorosyncCluster(SimulatedCluster):
 
 
 class CorosyncInjector(Injector):
-    """Injects the Corosync faults in `scenario.OF_COROSYNC` as well as the general faults."""
+    """Injects the Corosync faults in `scenario.COROSYNC_FAULTS` as well as the general faults."""
 
     def __init__(self, cluster: CorosyncCluster) -> None:
         super().__init__(cluster)

@@ -39,7 +39,7 @@ class Handle:
         self._give = give
         self._unread: deque[GroupEvent] = deque()
 
-    def tell(self, event: GroupEvent, *, later: bool) -> None:
+    def notify(self, event: GroupEvent, *, later: bool) -> None:
         """Deliver an event in order. It is delayed if `later` is set or other events are queued."""
         if not later and not self._unread:
             self._give(event)
@@ -122,7 +122,7 @@ class Group:
         process, what = Process(node, sent.pid), sent.what
         if not isinstance(what, str):
             if any(each.node == node for each in self.members):
-                self._tell(GroupDelivered(process, what), later=later)
+                self._notify(GroupDelivered(process, what), later=later)
         elif what != "join":
             self._change(left=[process], reason=what)
         else:
@@ -133,7 +133,7 @@ class Group:
                 handle.has_joined = True
             self._change(come=[process])
             if is_own:
-                self._tell(self._ring)
+                self._notify(self._ring)
 
     def synchronize(
         self, ring: RingId, nodes: tuple[int, ...], stayed: set[int], there: set[Process], ghosts: tuple[Process, ...]
@@ -153,7 +153,7 @@ class Group:
         self._change(left=dead, reason="procdown")
         self._ring = RingChanged(ring, nodes)
         if self._handle is not None:
-            self._handle.tell(self._ring, later=True)  # This happens even before the client's join is delivered.
+            self._handle.notify(self._ring, later=True)  # This happens even before the client's join is delivered.
 
     def _change(
         self,
@@ -164,8 +164,8 @@ class Group:
         if come or left:
             self.members = (self.members | set(come or ())) - set(left or ())
             departures = tuple(Departure(each, reason) for each in sorted(left or ()))
-            self._tell(GroupChanged(tuple(sorted(self.members)), departures))
+            self._notify(GroupChanged(tuple(sorted(self.members)), departures))
 
-    def _tell(self, event: GroupEvent, *, later: bool = True) -> None:
+    def _notify(self, event: GroupEvent, *, later: bool = True) -> None:
         if self._handle is not None and self._handle.has_joined:
-            self._handle.tell(event, later=later)
+            self._handle.notify(event, later=later)

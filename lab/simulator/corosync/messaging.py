@@ -27,7 +27,7 @@ from lab.simulator.corosync.group import GroupEvent, Handle
 from lab.simulator.corosync.totem import SAME_PID, Totem
 from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.machine import MachineCluster, SimulatedMachine
-from lab.simulator.nodes.crash_announcer import LastWords
+from lab.simulator.nodes.crash_announcer import SimulatedCrashAnnouncer
 from lab.simulator.nodes.messaging_base import LayerProcess
 from lab.simulator.nodes.process import SimulatedProcess
 
@@ -48,7 +48,7 @@ class CorosyncProcess(SimulatedProcess):
 
     def __init__(self, machine: SimulatedMachine, cluster: RingCluster) -> None:
         super().__init__(machine)
-        self.played = cluster.totem.start(machine.name, self)
+        self.instance = cluster.totem.start(machine.name, self)
 
     def die(self, reason: str) -> None:
         """End the process and close its client's handles."""
@@ -72,29 +72,29 @@ class GroupProcess(LayerProcess[CorosyncNode]):
         self._cluster = cluster
         self._corosync = corosync
         self._handle: Handle | None = None
-        self._watch = cluster.group_watch.of(self, machine.name)
+        self._watch = cluster.group_watch.watch_process(self, machine.name)
 
     def _begin(self) -> None:
         super()._begin()
-        self._corosync.played.votequorum.track(self.take)
+        self._corosync.instance.votequorum.track(self.take)
 
     def die(self, reason: str) -> None:
         """End the process and remove it from the group. After a clean shutdown, Corosync is usually stopped too."""
         if not self.alive:
             return
-        self._corosync.played.group.close("procdown")
-        if not self._left and self._life is not None:
-            LastWords(self.machine, self._life, self._say_last_word)
+        self._corosync.instance.group.close("procdown")
+        if not self._left and self._incarnation is not None:
+            SimulatedCrashAnnouncer(self.machine, self._incarnation, self._announce_crash)
         super().die(reason)
         if self._left and self.world.chance(0.7):
             self._corosync.later(self.world.delay(10, 300), self._stop_corosync)
 
     def _stop_corosync(self) -> None:
         if self.machine.messaging is None:
-            self._cluster.totem.leave(self._corosync.played)
+            self._cluster.totem.leave(self._corosync.instance)
             self._corosync.die("stopped")
 
-    def _say_last_word(self, word: LastWord) -> None:
+    def _announce_crash(self, word: LastWord) -> None:
         def arrive(machine: SimulatedMachine) -> None:
             if machine.messaging is not None:
                 machine.messaging.take(LastWordHeard(word))
@@ -112,27 +112,27 @@ class GroupProcess(LayerProcess[CorosyncNode]):
     def dispatch(self, event: object) -> None:
         """Pass an event to the core and perform its effects."""
         assert isinstance(event, CorosyncEvent)
-        self._watch.given(event)
+        self._watch.record_event(event)
         for effect in self.core.handle(event, self.world.now):
-            self._watch.asked(effect, self.machine.disk.heartbeat)
+            self._watch.check_effect(effect, self.machine.disk.heartbeat)
             match effect:
                 case Multicast(message):
                     if isinstance(message, Goodbye):
-                        self._says_goodbye()
-                    self._corosync.played.group.multicast(message)
+                        self._check_leave()
+                    self._corosync.instance.group.multicast(message)
                 case JoinGroup():
                     self._join()
                 case LeaveGroup():
-                    self._corosync.played.group.close("leave")
+                    self._corosync.instance.group.close("leave")
                     self._handle = None
                 case _:
                     self._perform_common(effect)
             if not self.alive:
                 return
         self._watch.handled(event)
-        self._note_life()
+        self._record_incarnation()
 
-    def _says_goodbye(self) -> None:
+    def _check_leave(self) -> None:
         assert self.core.me is not None
         if self.machine.executor is not None:
             self._cluster.group_watch.fail(
@@ -146,7 +146,7 @@ class GroupProcess(LayerProcess[CorosyncNode]):
             self._arrive(lambda: self._read(event) if self._handle is handle else None)
 
         pid = SAME_PID if self._cluster.conf.same_pids else self.pid
-        handle = self._handle = self._corosync.played.group.join(pid, give)
+        handle = self._handle = self._corosync.instance.group.join(pid, give)
 
     def _read(self, event: GroupEvent) -> None:
         self.dispatch(event)

@@ -11,7 +11,7 @@ from lab.simulator.tiebreakers import ARBITER
 from lab.simulator.world import World
 
 
-def count(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: int) -> None:
+def compute_quorum(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: int) -> None:
     """Compute a new ring's quorum from its members' states, and apply it to the members in `told`."""
     states = [each.votequorum for each in ring.members]
     quorate_before = [each for each in states if each.word.quorate]
@@ -27,7 +27,7 @@ def count(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: in
     for each in told:
         state = each.votequorum
         state.expected, state.tie_breaker = expected, tie_breaker
-        state.say(QuorumSaid(ring.id, quorate, conf.two_node))
+        state.publish(QuorumSaid(ring.id, quorate, conf.two_node))
 
 
 class QuorumDevice:
@@ -44,7 +44,7 @@ class QuorumDevice:
         self._reached_at = 0
         """The time at which the ring that holds the votes last reached the device."""
 
-    def hesitates(self, ring: Ring) -> bool:
+    def is_undecided(self, ring: Ring) -> bool:
         """Return whether a new ring must wait, because it or the previous vote holder cannot reach the device."""
         holder = self._holder
         if not self._conf.device_votes or holder is None or self._world.now - self._reached_at >= self._timeout_ms:
@@ -67,7 +67,7 @@ class QuorumDevice:
         self._holder, self._reached_at = ring, self._world.now
         return self._conf.device_votes
 
-    def look(self, everybody: list[Corosync]) -> None:
+    def poll(self, everybody: list[Corosync]) -> None:
         """Withdraw or grant votes as existing rings lose or regain contact with the device."""
         if not self._conf.device_votes:
             return
@@ -106,4 +106,4 @@ class QuorumDevice:
             word = each.votequorum.word
             if word.ring == ring.id and word.quorate != quorate and each.ring is not successor:
                 self._world.reached["changes of quorum within a ring"] += 1
-                each.votequorum.say(QuorumSaid(ring.id, quorate))
+                each.votequorum.publish(QuorumSaid(ring.id, quorate))

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from heartbeat.corosync.messages import Process, RingId
 from lab.simulator.corosync.ring import Corosync, CorosyncHost, Ring
-from lab.simulator.corosync.ring_quorum import QuorumDevice, count
+from lab.simulator.corosync.ring_quorum import QuorumDevice, compute_quorum
 from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.network import Network
 from lab.simulator.world import World
 
-LOOK_MS = 50
+POLL_MS = 50
 SAME_PID = 1000
 SEQUENCE_STEP = 4
 RESENDS_IN_TOKEN = 4
@@ -39,7 +39,7 @@ class Totem:
         self._conf = conf
         self._sequences = dict.fromkeys(nodes, 0)
         """The ring sequence number that each node stores on disk."""
-        world.after(LOOK_MS, self._look)
+        world.after(POLL_MS, self._poll)
 
     def start(self, name: str, host: CorosyncHost) -> Corosync:
         """Start a Corosync instance in a single-node ring."""
@@ -109,36 +109,36 @@ class Totem:
 
     # -- rings -----------------------------------------------------------------------------------------------------
 
-    def _look(self) -> None:
-        self.world.after(LOOK_MS, self._look)
+    def _poll(self) -> None:
+        self.world.after(POLL_MS, self._poll)
         self.running = {name: each for name, each in self.running.items() if each.host.alive}
         everybody = list(self.running.values())
         rings = list(dict.fromkeys(each.ring for each in everybody))
         for ring in rings:
-            self._look_at(ring)
+            self._poll_ring(ring)
         if len(rings) > 1 or (rings and rings[0].is_lost):
             for corosync in self.world.rng.sample(everybody, len(everybody)):
                 if corosync.runs and corosync.ring in rings:
                     self._seek(corosync, [each for each in everybody if each.runs and each.ring in rings])
-        self.device.look(everybody)
+        self.device.poll(everybody)
         for corosync in everybody:
             if corosync.runs:
                 corosync.group.try_again()
                 if self._conf.last_man_standing and corosync.ring.troubled_at is None:
                     corosync.votequorum.window_may_end(len(corosync.ring.members), self._conf)
 
-    def _look_at(self, ring: Ring) -> None:
+    def _poll_ring(self, ring: Ring) -> None:
         now = self.world.now
         if not self._is_whole(ring):
             ring.troubled_at = now if ring.troubled_at is None else ring.troubled_at
-            ring.is_lost = ring.is_lost or now - ring.troubled_at >= self._conf.token_ms - LOOK_MS
+            ring.is_lost = ring.is_lost or now - ring.troubled_at >= self._conf.token_ms - POLL_MS
             return
         was_troubled, ring.troubled_at, ring.is_stuck = ring.troubled_at is not None or ring.is_stuck, None, False
         if ring.asked_at is not None and (
-            not self.device.hesitates(ring) or now - ring.asked_at >= self._conf.device_ms - 2 * LOOK_MS
+            not self.device.is_undecided(ring) or now - ring.asked_at >= self._conf.device_ms - 2 * POLL_MS
         ):
             ring.asked_at = None
-            count(self._conf, ring, ring.members, self.device.decide(ring))
+            compute_quorum(self._conf, ring, ring.members, self.device.decide(ring))
         for member in ring.members:
             if was_troubled or not self._network.weather.loss:
                 member.deliver(len(ring.order))
@@ -146,7 +146,7 @@ class Totem:
 
     def _seek(self, seeker: Corosync, free: list[Corosync]) -> None:
         ring, now = seeker.ring, self.world.now
-        company = self._company(seeker, free)
+        company = self._connected_set(seeker, free)
         if not ring.is_lost:
             if all(each.ring is ring for each in company) or not self.world.chance(MERGE_CHANCE):
                 return
@@ -158,12 +158,12 @@ class Totem:
         there = {each.name for each in company}
         for each in company:
             missing = each.ring.waits and any(other.name not in there for other in each.ring.members)
-            waited = each.seeks_since is not None and now - each.seeks_since >= self._conf.consensus_ms - 2 * LOOK_MS
+            waited = each.seeks_since is not None and now - each.seeks_since >= self._conf.consensus_ms - 2 * POLL_MS
             if missing and not waited and (each is seeker or not ring.is_lost):
                 return
         self._form(company, may_fail=True)
 
-    def _company(self, seeker: Corosync, free: list[Corosync]) -> list[Corosync]:
+    def _connected_set(self, seeker: Corosync, free: list[Corosync]) -> list[Corosync]:
         """Return a fully connected set of instances, preferring the seeker's ring. A working ring is never split."""
         company: list[Corosync] = []
         for other in sorted(free, key=lambda each: (each is not seeker, each.ring is not seeker.ring)):
@@ -190,11 +190,11 @@ class Totem:
         nodes = tuple(each.node for each in members)
         there = {process for each in members for process in each.group.own}
         ghost = self._ghost(nodes) if may_fail else ()
-        if may_fail and self.device.hesitates(ring):
+        if may_fail and self.device.is_undecided(ring):
             ring.asked_at = world.now
             world.reached["rings that waited for the device"] += 1
         else:
-            count(self._conf, ring, told, self.device.decide(ring))
+            compute_quorum(self._conf, ring, told, self.device.decide(ring))
         for each in told:
             each.group.synchronize(ring.id, nodes, {other.node for other in together[each]}, there, ghost)
             self.await_token(each)

@@ -32,9 +32,9 @@ class Votequorum:
     def track(self, give: Callable[[QuorumSaid], None]) -> None:
         """Subscribe a client to the current quorum state and all later changes."""
         self._give = give
-        self.say(self.word)
+        self.publish(self.word)
 
-    def say(self, word: QuorumSaid) -> None:
+    def publish(self, word: QuorumSaid) -> None:
         """Notify the client of a quorum state. Notifications are ordered, but independent of group events."""
         world, give = self._world, self._give
         self.word, self._said_at = word, world.now

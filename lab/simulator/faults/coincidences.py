@@ -10,7 +10,7 @@ from lab.simulator.infrastructure import Infrastructure
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.nodes.process import SimulatedProcess
 
-LOOK_MS = 10
+POLL_MS = 10
 WAITS_MS = 6_000
 """How long a fault waits for its trigger condition."""
 
@@ -112,4 +112,4 @@ def _when(cluster: Infrastructure, has_come: Callable[[], bool], strike: Callabl
     if has_come():
         strike()
     elif waited < WAITS_MS:
-        cluster.world.after(LOOK_MS, partial(_when, cluster, has_come, strike, waited + LOOK_MS))
+        cluster.world.after(POLL_MS, partial(_when, cluster, has_come, strike, waited + POLL_MS))

@@ -352,7 +352,7 @@ class Injector:
         if machine is None:
             return f"{name} (runs nowhere)"
         machine.resources.held.add(name)
-        self._world.after(duration, lambda: machine.resources.let_go(name))
+        self._world.after(duration, lambda: machine.resources.release(name))
         return f"{name} on {machine.name} {duration} ms"
 
     def parameters_changed(self, rng: random.Random) -> str:

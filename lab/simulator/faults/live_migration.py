@@ -12,7 +12,7 @@ from lab.simulator.infrastructure import Infrastructure
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.scenario import GUESTS
 
-LOOK_MS = 10
+POLL_MS = 10
 BEGINS_WITHIN_MS = 4_000
 MISHAP_WITHIN_MS = (50, 1_000, 3_300)
 
@@ -27,8 +27,8 @@ def journey(cluster: Infrastructure, rng: random.Random) -> str:
     # Prefer the same pair of nodes, whose history contains the guest's earlier migrations.
     others = [each for each in machines if each is not source]
     target = others[0] if rng.random() < 0.6 else rng.choice(others)
-    trip = Journey(cluster, guest, source, target, rng)
-    mishaps = rng.choices(trip.mishaps(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
+    trip = DisturbedMigration(cluster, guest, source, target, rng)
+    mishaps = rng.choices(trip.disturbances(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
     fails = rng.choice(("migrate_to", "migrate_to", "migrate_from")) if mishaps and rng.random() < 0.3 else ""
     if fails == "migrate_to":
         source.resources.faults[(guest, fails)] = AgentFault(rng.choice((STAYS, ARRIVES, ON_BOTH, "hang")), 1)
@@ -40,7 +40,7 @@ def journey(cluster: Infrastructure, rng: random.Random) -> str:
     return f"{guest} {source.name} -> {target.name}: {', '.join(names) or 'left alone'}"
 
 
-class Journey:
+class DisturbedMigration:
     """One live migration and the faults that may disturb it."""
 
     def __init__(
@@ -62,7 +62,7 @@ class Journey:
         """Return which of "source" and "target" are remote nodes."""
         return [role for role, host in (("source", self._source), ("target", self._target)) if not host.is_member]
 
-    def mishaps(self) -> list[tuple[str, Callable[[], None]]]:
+    def disturbances(self) -> list[tuple[str, Callable[[], None]]]:
         """Return the possible disturbances with their names. The more likely ones are listed several times."""
         clients, guest = self._cluster.clients, self._guest
         found: list[tuple[str, Callable[[], None]]] = [
@@ -84,7 +84,7 @@ class Journey:
             ]
         return found
 
-    def rough_mishaps(self) -> list[tuple[str, Callable[[], None]]]:
+    def severe_disturbances(self) -> list[tuple[str, Callable[[], None]]]:
         """Return additional disturbances that lose history or quorum while the source may still be sending."""
         clients, source, target = self._cluster.clients, self._source, self._target
         found: list[tuple[str, Callable[[], None]]] = [
@@ -112,7 +112,7 @@ class Journey:
                 self._world.after(self._rng.randint(0, self._rng.choice(MISHAP_WITHIN_MS)), mishap)
             self._world.reached["journeys with mishaps"] += bool(mishaps)
         elif mishaps and self._world.now < until:
-            self._world.after(LOOK_MS, lambda: self.when_it_begins(mishaps, until))
+            self._world.after(POLL_MS, lambda: self.when_it_begins(mishaps, until))
 
     def _later(self, what: Callable[[], None]) -> None:
         self._world.after(self._rng.randint(2_000, 12_000), what)

@@ -40,7 +40,7 @@ class RemoteFaults:
         ways = [(pair[first], pair[1 - first]) for pair in pairs for first in senders]
         for way in ways:
             self._cluster.network.cut(*way)
-        self._world.after(duration, lambda: self._cluster.network.mend(ways))
+        self._world.after(duration, lambda: self._cluster.network.restore_paths(ways))
         return f"{' '.join('>'.join(way) for way in ways)} {duration} ms"
 
     # -- the connecting member -------------------------------------------------------------------------------------
@@ -88,7 +88,7 @@ class RemoteFaults:
         ways = [(one, other) for one in nodes for other in nodes if (one in half) != (other in half)]
         for way in ways:
             self._cluster.network.cut(*way)
-        self._world.after(duration, lambda: self._cluster.network.mend(ways))
+        self._world.after(duration, lambda: self._cluster.network.restore_paths(ways))
         return f"{half} {duration} ms"
 
     # -- links -----------------------------------------------------------------------------------------------------

@@ -7,7 +7,7 @@ import random
 from lab.simulator.infrastructure import Infrastructure
 
 LASTS_MS = 40_000
-LOOK_MS = 200
+POLL_MS = 200
 
 
 def slow_device(cluster: Infrastructure, rng: random.Random) -> str:
@@ -27,7 +27,7 @@ def slow_device(cluster: Infrastructure, rng: random.Random) -> str:
             if not each.powered:
                 cluster.boot_later(each, boot_ms)
         if cluster.world.now < until:
-            cluster.world.after(LOOK_MS, boot_what_is_off)
+            cluster.world.after(POLL_MS, boot_what_is_off)
         else:
             cluster.power.delay_ms, cluster.power.report_ms = (100, 1500), (0, 200)
 

@@ -67,7 +67,7 @@ class _NodeRecorder:
         is_due = self._recorder.observe(event, effects, process.core.document, self._wall_ms, process.world.now)
         if is_due and not self._is_due:
             self._is_due = True
-            process.later(PAUSE_MS, self._look)
+            process.later(PAUSE_MS, self._update)
         for effect in effects:
             if isinstance(effect, CibPatched) and self._is_loaded:
                 self._send(wire.ApplyPatch(effect.patch, self._wall_ms))
@@ -88,7 +88,7 @@ class _NodeRecorder:
         assert not answer.trouble, answer.trouble
         return answer
 
-    def _look(self) -> None:
+    def _update(self) -> None:
         self._is_due = False
         if (look := self._recorder.state_query(self._wall_ms)) is None:
             return

@@ -24,7 +24,6 @@ from crmd.events import (
     ClientAsked,
     CloseLink,
     ControllerSettings,
-    DoErrand,
     Effect,
     Event,
     ExecutorConnected,
@@ -38,6 +37,7 @@ from crmd.events import (
     OpenLink,
     OverLink,
     Paused,
+    RunNodeTask,
     Scheduled,
     ScheduleFailed,
     StateChanged,
@@ -59,7 +59,7 @@ from lab.simulator.checks.private_attributes import AGENT
 from lab.simulator.checks.transitions import TransitionWatch
 from lab.simulator.nodes.host import Host
 from lab.simulator.nodes.process import RemoteLink, SimulatedProcess, SimulatedSocket
-from lab.simulator.policy import PolicyProcess
+from lab.simulator.policy import SchedulerProcess
 from lab.simulator.scenario import MARK
 from lab.simulator.world import BOOT_OFFSET_MS
 from lrmd.messages import Cancel, Execute, Forget, Operation
@@ -116,7 +116,7 @@ class ControllerProcess(SimulatedProcess):
         )
         self._watch = TransitionWatch(self, settings.uuid, machine.cluster.invariants)
         self._observers = machine.cluster.observers
-        self._policy = PolicyProcess(
+        self._policy = SchedulerProcess(
             machine.name, lambda: self.core.document.to_compact_bytes(), machine.cluster.invariants.cib
         )
         self.later(machine.world.delay(*machine.cluster.tempo.controller_start), self._begin)
@@ -138,7 +138,7 @@ class ControllerProcess(SimulatedProcess):
         """Return the generation that a node last had in this controller's view, or 0 if it was never a member."""
         return self.core._member.membership.last_seen(node)  # noqa: SLF001
 
-    def lives(self) -> dict[str, int]:
+    def generations(self) -> dict[str, int]:
         """Return the generation of each member of the controller's view."""
         view = self.core._member.membership.view  # noqa: SLF001
         return {member.name: member.generation for member in view.members} if view is not None else {}
@@ -166,12 +166,12 @@ class ControllerProcess(SimulatedProcess):
         self.machine.cluster.invariants.orders.controller_begins(self.machine.name, self)
         self._messaging = connection
         connection.handlers[self] = _FromMessaging(self)
-        self._say_that_it_turns()
+        self._send_keepalive()
 
-    def _say_that_it_turns(self) -> None:
+    def _send_keepalive(self) -> None:
         if self._messaging is not None:
             self._messaging.send(self, StillHere(self.core.fencing, self.core.counts_on_watchdogs, self.core.dc))
-            self.later(STILL_HERE_MS, self._say_that_it_turns)
+            self.later(STILL_HERE_MS, self._send_keepalive)
 
     def attach_executor(self, connection: SimulatedSocket) -> None:
         """Start using a new connection to lrmd. A stalled controller first handles the loss of the previous one."""
@@ -245,7 +245,7 @@ class ControllerProcess(SimulatedProcess):
                 if isinstance(effect.message, Execute):
                     self.machine.cluster.invariants.private.forwarded(self, effect.message)
                     if self.state is not None:
-                        self.machine.cluster.invariants.beside.ordered(effect.message.operation, self.state.members)
+                        self.machine.cluster.invariants.isolation.ordered(effect.message.operation, self.state.members)
                 if self._executor is not None:
                     self._executor.send(self, effect.message)
             case OpenLink(link):
@@ -286,7 +286,7 @@ class ControllerProcess(SimulatedProcess):
             case FencingRecorded(record):
                 if record.executed_by == WATCHDOG and record.state.succeeded:
                     self._services.reset_assumed(record.target, record.life)
-            case KeepInput() | DoErrand():
+            case KeepInput() | RunNodeTask():
                 pass
 
     def _document_changed(self, version: tuple[int, int, int], *, replaced: bool) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from heartbeat.crash_announcement_plan import EMPTYING_MS_MAX, FINAL_ANNOUNCEMENTS, HOLDS_MS, QUICK_MS, pauses_ms
+from heartbeat.crash_announcement_plan import DRAIN_MS_MAX, FINAL_ANNOUNCEMENTS, HOLDS_MS, QUICK_MS, pauses_ms
 from heartbeat.daemon.orphaned_resources import POLL_MS
 from heartbeat.messages import Member
 from heartbeat.packets import LastWord, Remains
@@ -21,26 +21,26 @@ class StopAllExecutor(ExecutorProcess):
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine, machine.resources)
         # This executor is exempt from the time limit for reaching a supervisor.
-        self.born_at = Milliseconds(self.born_at + EMPTYING_MS_MAX)
+        self.born_at = Milliseconds(self.born_at + DRAIN_MS_MAX)
 
     def _begin(self) -> None:
         super()._begin()
         self.dispatch(StopEverything("the previous executor and its supervisor have died"))
 
 
-class LastWords:
+class SimulatedCrashAnnouncer:
     """Sends crash announcements until the dead incarnation's executor exits. It pauses when its machine does."""
 
-    def __init__(self, machine: SimulatedMachine, life: Member, send: Callable[[LastWord], None]) -> None:
+    def __init__(self, machine: SimulatedMachine, incarnation: Member, send: Callable[[LastWord], None]) -> None:
         self._machine = machine
         self._boot = machine.boots
-        self._life = life
+        self._incarnation = incarnation
         self._send = send
         self._executor = machine.executor
         self._pauses = pauses_ms()
         self._next_at: int = machine.world.now
         self._stop = EmergencyStop()
-        self._look()
+        self._poll()
 
     def _after(self, delay_ms: int, action: Callable[[], None]) -> None:
         def act() -> None:
@@ -53,7 +53,7 @@ class LastWords:
 
         self._machine.world.after(delay_ms, act)
 
-    def _look(self) -> None:
+    def _poll(self) -> None:
         machine, last = self._machine, self._executor
         if machine.executor not in (None, last):
             return  # A new incarnation has started, so peers would ignore the announcement.
@@ -70,11 +70,11 @@ class LastWords:
                 self._executor = machine.executor = StopAllExecutor(machine)
         now = machine.world.now
         if now >= self._next_at:
-            self._send(LastWord(self._life, "emptying", HOLDS_MS))
+            self._send(LastWord(self._incarnation, "emptying", HOLDS_MS))
             self._next_at = now + next(self._pauses)
-        self._after(POLL_MS, self._look)
+        self._after(POLL_MS, self._poll)
 
     def _finish(self, remains: Remains, words: int) -> None:
-        self._send(LastWord(self._life, remains, 0))
+        self._send(LastWord(self._incarnation, remains, 0))
         if words > 1:
             self._after(QUICK_MS, lambda: self._finish(remains, words - 1))

@@ -109,7 +109,7 @@ class ExecutorProcess(SimulatedProcess):
             self._told_view = event.state.number
         effects = self.core.handle(_event(event), self.world.now)
         if isinstance(event, CrmdMessage) and isinstance(event.message, Execute | Cancel | Forget):
-            self._judge_order(event.message, effects)
+            self._check_request(event.message, effects)
         if isinstance(event, CrmdMessage) and isinstance(event.message, Hello) and self._crmd is not None:
             reports = (effect.message for effect in effects if isinstance(effect, ReportResult))
             told = (each for each in reports if isinstance(each, Finished))
@@ -119,7 +119,7 @@ class ExecutorProcess(SimulatedProcess):
             if not self.alive:
                 return
 
-    def _judge_order(self, order: Execute | Cancel | Forget, effects: list[Effect]) -> None:
+    def _check_request(self, order: Execute | Cancel | Forget, effects: list[Effect]) -> None:
         answers = [effect.message for effect in effects if isinstance(effect, ReportResult)]
         refused = any(isinstance(answer, Refused) and answer.request == order.request for answer in answers)
         if not refused:

@@ -49,7 +49,7 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
         self._streams: dict[tuple[Member, int], Stream] = {}
         self._dialling: dict[str, Member] = {}
         self._fsync_until = 0
-        self._life: Member | None = None
+        self._incarnation: Member | None = None
         """The most recent incarnation of this process."""
         self._left = False
         """Whether the process is exiting cleanly, and so needs no crash announcement."""
@@ -71,9 +71,9 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
             self.machine.watchdog.feed()
         self.later(FEED_MS, self._feed)
 
-    def _note_life(self) -> None:
+    def _record_incarnation(self) -> None:
         if (me := self.core.me) is not None:
-            self._life = me
+            self._incarnation = me
             self.machine.lives[me.generation] = self.machine.boots
 
     def _perform_common(self, effect: LayerEffect) -> None:
@@ -103,8 +103,8 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
                 self._left = effect.code == 0
                 if self._left and not self.core.keeps_watchdog:
                     self.machine.watchdog.disarm()
-                if self._left and not self.core.left_running and self._life is not None:
-                    self.machine.ended_empty.add(self._life.generation)
+                if self._left and not self.core.left_running and self._incarnation is not None:
+                    self.machine.ended_empty.add(self._incarnation.generation)
                 self.die(f"exit {effect.code}: {effect.reason}")
             case RebootNode():
                 self.machine.reboot(effect.reason)

@@ -24,7 +24,7 @@ from heartbeat.timing import Timing
 from ipc.time_units import Milliseconds
 from lab.simulator.checks.views import ViewWatch
 from lab.simulator.machine import SimulatedMachine
-from lab.simulator.nodes.crash_announcer import LastWords
+from lab.simulator.nodes.crash_announcer import SimulatedCrashAnnouncer
 from lab.simulator.nodes.messaging_base import LayerProcess
 from lab.simulator.tiebreakers import ARBITER, PING_MS
 
@@ -63,8 +63,8 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
 
     def die(self, reason: str) -> None:
         """End the process. After a crash, start the crash announcements if the peers support them."""
-        if self.alive and not self._left and self._life is not None and self.core.last_words_understood:
-            LastWords(self.machine, self._life, self._to_all)
+        if self.alive and not self._left and self._incarnation is not None and self.core.crash_announcements_supported:
+            SimulatedCrashAnnouncer(self.machine, self._incarnation, self._to_all)
         super().die(reason)
 
     def paused_for(self, duration_ms: int) -> None:
@@ -79,14 +79,14 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
             self._perform(effect)
             if not self.alive:
                 return
-        self._note_life()
+        self._record_incarnation()
         if self.core.quorum != self._worth:
             self._worth = self.core.quorum
             if self.core.me is not None:
                 self.machine.cluster.invariants.membership.judged(self.core.me, self.core.quorum)
             others = map(_messaging, self.machine.cluster.machines.values())
             running = [process.core for process in others if process is not None and not process.stalled]
-            self.machine.cluster.invariants.pair.judged(running)
+            self.machine.cluster.invariants.pair.check_quorum(running)
 
     def _perform(self, effect: Effect) -> None:
         match effect:

@@ -78,14 +78,14 @@ class SimulatedLink:
     def _shaken_hands(self) -> None:
         if self.member.closed_at is None:
             self._stands = True
-            self._go_on(self.member)
+            self._flush(self.member)
 
     def send(self, sender: SimulatedProcess, message: object) -> None:
         """Queue a message for the other end."""
         end = self._end_of(sender)
         if end.closed_at is None:
             end.unsent.append(message)
-            self._go_on(end)
+            self._flush(end)
 
     def close(self, closer: SimulatedProcess) -> None:
         """Close one end, either explicitly or because its process has died."""
@@ -96,14 +96,14 @@ class SimulatedLink:
             end.unsent.clear()
         end.closed_at = self._world.now
         end.unsent.append(None)
-        self._go_on(end)
+        self._flush(end)
 
     def _end_of(self, process: SimulatedProcess) -> _End:
         end = self.member if process is self.member.process else self._machine
         assert end is not None
         return end
 
-    def _go_on(self, end: _End) -> None:
+    def _flush(self, end: _End) -> None:
         if self._machine is not None and (self._stands or end.closed_at is not None) and not end.sending:
             end.sending = True
             self._world.after(self._delay(), lambda: self._deliver(end))

@@ -48,7 +48,7 @@ class SimulatedRemote(SimulatedMachine):
         self.stranger = ""
         """If set, another program answers on the node's port, and connections fail with this error."""
         self.has_systemd = True
-        self.life_numbers = count(1)
+        self.generations = count(1)
         self.lease = NO_LEASE
         """The content of the lease file, which lasts until the next boot."""
 
@@ -119,23 +119,23 @@ class RemotedProcess(SimulatedSupervisor):
         super().__init__(machine)
         self.core = RemoteMachine(machine.lease)
         self._remote = machine
-        self._lives = machine.life_numbers
-        self._life = 0
+        self._incarnations = machine.generations
+        self._incarnation = 0
         self._link_numbers = count(1)
         self._executor: SimulatedSocket | None = None
-        self._emptying: EmptyExecutor | None = None
+        self._draining: EmptyExecutor | None = None
 
     def boot(self) -> None:
         """Begin a new incarnation and start the executor."""
-        self._life, self._emptying = next(self._lives), None
-        self.dispatch(LifeBegan(self._life))
+        self._incarnation, self._draining = next(self._incarnations), None
+        self.dispatch(LifeBegan(self._incarnation))
         self.start_child("lrmd")
 
     @property
     def answers(self) -> bool:
         """Whether the daemon can currently report its resources to a member."""
         executor = self.machine.executor
-        return self._emptying is None and not self.stalled and executor is not None and not executor.stalled
+        return self._draining is None and not self.stalled and executor is not None and not executor.stalled
 
     def accept(self, link: RemoteLink) -> int:
         """Accept a member's connection and return its identifier."""
@@ -158,12 +158,12 @@ class RemotedProcess(SimulatedSupervisor):
         if executor is None:
             return
         self._send_view()
-        if self._emptying is not None:
-            self.tell("lrmd", StopEverything(self._emptying.reason, self._emptying.leave))
+        if self._draining is not None:
+            self.tell("lrmd", StopEverything(self._draining.reason, self._draining.leave))
         self.later(self.machine.cluster.tempo.socket[1], lambda: self._connect(executor))
 
     def _send_view(self) -> None:
-        self.tell("lrmd", ViewState(VIEW, self._life, self._remote.lease.backstop_at))
+        self.tell("lrmd", ViewState(VIEW, self._incarnation, self._remote.lease.backstop_at))
 
     def _connect(self, executor: ExecutorProcess) -> None:
         if executor.alive:
@@ -174,13 +174,13 @@ class RemotedProcess(SimulatedSupervisor):
 
     def _executor_ended(self) -> None:
         """Restart the executor unless it has finished draining the node."""
-        emptying = self._emptying
-        if emptying is None or set(self.machine.disk.run.active_order) - set(emptying.leave):
+        draining = self._draining
+        if draining is None or set(self.machine.disk.run.active_order) - set(draining.leave):
             self.start_child("lrmd")
             return
         self.dispatch(SelfStopFinished())
-        if emptying.ends:
-            self.die(emptying.reason)
+        if draining.ends:
+            self.die(draining.reason)
         else:
             self.boot()
 
@@ -200,7 +200,7 @@ class RemotedProcess(SimulatedSupervisor):
                 if (link := self.links.pop(number, None)) is not None:
                     link.close(self)
             case EmptyExecutor():
-                self._emptying = effect
+                self._draining = effect
                 self.tell("lrmd", StopEverything(effect.reason, effect.leave))
                 if (executor := self.machine.executor) is not None and executor.pid not in self.children:
                     executor.die("SIGKILL: it belongs to an earlier daemon")

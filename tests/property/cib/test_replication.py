@@ -119,7 +119,7 @@ class Trial:
             if outcome.rc == 0:
                 assert 2 * outcome.kept_on > len(self.names)
                 self.acknowledged.add(identity)
-        in_step = [name for name in self.quorate if self.cluster[name].replica.in_sync]
+        in_step = [name for name in self.quorate if self.cluster[name].replica.in_step]
         documents: dict[CibVersion, str] = {}
         for name in in_step:
             replica = self.cluster[name].replica

@@ -191,7 +191,7 @@ def test_a_member_that_reads_the_dcs_document_misses_nothing_that_comes_meanwhil
     cluster["n2"].apart_is_slow = False
     cluster.run()
 
-    assert cluster["n2"].replica.in_sync
+    assert cluster["n2"].replica.in_step
     assert not cluster["n2"].kept_aside
     assert cluster.answer("n1", change).kept_on == 2
     assert len(cluster.digests()) == 1
@@ -294,7 +294,7 @@ def test_messages_that_come_while_a_document_is_read_are_bounded(cluster: Cluste
         cluster.run()
     cluster["n2"].apart_is_slow = False
     cluster.run(for_ms=5_000)
-    assert cluster["n2"].replica.in_sync
+    assert cluster["n2"].replica.in_step
     assert len(cluster.digests()) == 1
 
 

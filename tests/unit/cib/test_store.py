@@ -286,7 +286,7 @@ def test_a_change_of_the_file_while_the_cluster_runs_is_kept_aside_and_told() ->
     writer = Writer(store)
     edited(files, b'description="a"', b'description="by hand"')
     store.perform(writer.change("b"))
-    [note] = store.pop_notes()
+    [note] = store.take_notes()
     assert "crm configure load replace" in note.text
     assert "cibadmin --replace" in note.text
     assert b"by hand" in (store.read_kept(store.divergences()[0].name) or b"")
@@ -318,7 +318,7 @@ def test_a_full_disk_is_told_and_leaves_a_usable_directory(failing_at: int) -> N
     assert again.origin is DocumentOrigin.OURS
     assert isinstance(store.perform(writer.change("c")), Persisted)
     assert b'description="c"' in broken.content[DOCUMENT]
-    assert store.pop_notes() == [], "what half a write of ours left is nobody's edit"
+    assert store.take_notes() == [], "what half a write of ours left is nobody's edit"
     assert store.divergences() == ()
 
 
@@ -397,7 +397,7 @@ def test_a_node_whose_directory_cannot_be_made_goes_on_from_memory_until_it_can(
     (tmp_path / "state").write_text("where the state directory should be")
     store = Store.open(tmp_path / "state" / "cib", nothing_wrong)
     assert not store.is_kept
-    [note] = store.pop_notes()
+    [note] = store.take_notes()
     assert f"the directory {tmp_path}/state/cib is missing and cannot be made" in note.text
     assert "going on from memory" in note.text
     assert "may be fenced" in note.text

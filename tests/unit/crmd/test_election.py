@@ -11,7 +11,7 @@ from crmd.member.election import (
     VotedLate,
     WonElection,
 )
-from crmd.outbox import Outbox, Say, take
+from crmd.outbox import Outbox, SendToMembers, take
 from crmd.peer_messages import Vote
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
@@ -50,7 +50,7 @@ class Electorate:
     def perform(self, node: str) -> None:
         for effect in take(self.outboxes[node]):
             match effect:
-                case Say(to, Vote() as vote):
+                case SendToMembers(to, Vote() as vote):
                     targets = to or [name for name in self.names if name != node]
                     self._queue += [(node, target, vote) for target in targets]
                     self.sent += len(targets)
@@ -203,7 +203,7 @@ def test_node_in_an_older_round_joins_the_current_round() -> None:
     take(outbox)
     election.received("n2", Vote(4, 1, 1, False, 0, 0), T0)
 
-    assert [(e.to, e.message.round) for e in take(outbox) if isinstance(e, Say)] == [(("n2",), 2)]
+    assert [(e.to, e.message.round) for e in take(outbox) if isinstance(e, SendToMembers)] == [(("n2",), 2)]
 
 
 def test_round_starts_with_an_announcement_a_vote_and_a_timer() -> None:
@@ -212,7 +212,7 @@ def test_round_starts_with_an_announcement_a_vote_and_a_timer() -> None:
 
     assert take(outbox) == [
         RoundBegan(1, "view"),
-        Say((), Vote(4, 1, 9, False, 0, 1)),
+        SendToMembers((), Vote(4, 1, 9, False, 0, 1)),
         VOTE_TIMER.at(61_000),
     ]
 

@@ -3,7 +3,7 @@
 from crmd.dc.admission import Admission
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.outbox import DcOutbox
-from crmd.outbox import Say, take
+from crmd.outbox import SendToMembers, take
 from crmd.peer_messages import FencingHere, Forward, Term
 from ipc.time_units import Milliseconds
 
@@ -18,7 +18,7 @@ class Scene:
 
     def asked(self) -> dict[str, int]:
         """The questions that went out since the last look, by member."""
-        sent = [effect for effect in take(self.outbox) if isinstance(effect, Say)]
+        sent = [effect for effect in take(self.outbox) if isinstance(effect, SendToMembers)]
         return {effect.to[0]: effect.message.number for effect in sent if isinstance(effect.message, Forward)}
 
 

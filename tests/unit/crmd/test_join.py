@@ -9,7 +9,7 @@ from crmd.dc.join import JOIN_TIMER, UNFENCED_BOUND_MS, Join, JoinPhase
 from crmd.member.accepted_dc import AcceptedDc, OfferVerdict
 from crmd.member.follower import Follower
 from crmd.member.local_executor import LocalExecutor
-from crmd.outbox import Outbox, Say, take
+from crmd.outbox import Outbox, SendToMembers, take
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term
 from crmd.recorded.cib_view import CibView
 from heartbeat.messages import Member
@@ -42,7 +42,9 @@ class Joining:
 
 def offered(effects: list) -> list[str]:
     """To whom the DC offered."""
-    return [effect.to[0] for effect in effects if isinstance(effect, Say) and isinstance(effect.message, Offer)]
+    return [
+        effect.to[0] for effect in effects if isinstance(effect, SendToMembers) and isinstance(effect.message, Offer)
+    ]
 
 
 def begun() -> Join:
@@ -334,11 +336,14 @@ def test_reelected_dc_requests_full_state_only_from_unknown_members() -> None:
     joining, before = Joining(), Term(3, 2, "n1")
     known = {"n2": MEMBERS[1], "n3": Member("n3", 99)}
     joining.join.begin(MEMBERS, {}, request(), T0, known, before)
-    assert [effect.message.previous for effect in joining.asked() if isinstance(effect, Say)] == [before, NO_TERM]
+    assert [effect.message.previous for effect in joining.asked() if isinstance(effect, SendToMembers)] == [
+        before,
+        NO_TERM,
+    ]
 
     joining.join.require_full_state("n2")
     joining.join.offer("n2", T0)
-    assert [effect.message.previous for effect in joining.asked() if isinstance(effect, Say)] == [NO_TERM]
+    assert [effect.message.previous for effect in joining.asked() if isinstance(effect, SendToMembers)] == [NO_TERM]
 
 
 def test_timeout_is_extended_while_other_members_reply() -> None:

@@ -5,7 +5,7 @@ import pytest
 from cib.requests import Request
 from crmd.events import ClientAsked, ToClient
 from crmd.messages import CibContent, Failed, QueryNode
-from crmd.outbox import Say, take
+from crmd.outbox import SendToMembers, take
 from heartbeat.messages import Member, View
 from ipc.time_units import Milliseconds
 from lab.simulator.stage import Stage
@@ -47,7 +47,7 @@ def test_query_does_not_hang_after_a_membership_change() -> None:
     tools.membership.view = View(1, "n1", (Member("n1", 1), Member("n2", 1)))
     tools.clients.submit(ClientAsked(7, QueryNode(2, "n2", VERSION)), Milliseconds(0))
     (asked,) = take(tools.outbox)
-    assert isinstance(asked, Say)
+    assert isinstance(asked, SendToMembers)
     assert asked.to == ("n2",)
     tools.clients.new_dc("n2")
     (reply,) = take(tools.outbox)

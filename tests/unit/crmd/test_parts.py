@@ -13,7 +13,7 @@ from crmd.member.local_executor import LocalExecutor
 from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
 from crmd.member.membership import KnownMembership, describe_view
 from crmd.node_shutdown import NodeShutdown
-from crmd.outbox import Outbox, Say, take
+from crmd.outbox import Outbox, SendToMembers, take
 from crmd.peer_messages import NO_TERM, Offer, OrderDone, Term
 from crmd.recorded.cib_view import CibView
 from heartbeat.messages import ClusterSettings, Member, Quorum, StopWaits, View, ViewInstalled, Welcome
@@ -121,7 +121,7 @@ class TestLeaving:
         node = Node()
         node.leaving.let_go(LetGo("n1", "k", leave_running=True), T0)
         assert node.leaving.due
-        assert take(node.outbox) == [Say(("n1",), OrderDone("k", "done"))]
+        assert take(node.outbox) == [SendToMembers(("n1",), OrderDone("k", "done"))]
 
     def test_resources_left_running_are_marked_before_the_node_leaves(self) -> None:
         node = Node("vip")
@@ -137,7 +137,7 @@ class TestLeaving:
         node.leaving.let_go(LetGo("n1", "k", leave_running=True), T0)
         node.leaving.mark_written("k", "no quorum", T0)
         assert not node.leaving.due
-        (answer,) = [one.message for one in take(node.outbox) if isinstance(one, Say)]
+        (answer,) = [one.message for one in take(node.outbox) if isinstance(one, SendToMembers)]
         assert answer.outcome == "failed"
 
     def test_a_node_that_stopped_everything_without_being_asked_to_leave_stays(self) -> None:

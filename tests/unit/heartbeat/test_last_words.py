@@ -22,7 +22,7 @@ from heartbeat.events import (
 from heartbeat.last_words import await_end
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
 from heartbeat.packets import Heartbeat, LastWord, Packet, Remains
-from heartbeat.supervision.child_processes import LAST_WORDS_LOCK
+from heartbeat.supervision.child_processes import CRASH_ANNOUNCER_LOCK
 from heartbeat.supervision.events import ChildAttached, ProcessStarted
 from heartbeat.views.draining_peers import DrainingPeers
 from ipc.files.node_directories import NodeDirectories
@@ -169,16 +169,16 @@ def test_no_announcement_is_returned_if_none_was_prepared() -> None:
     """A heartbeat of a release that did not know them ends before the field that says so."""
     bench = Bench()
     bench.live()
-    assert not bench.node.last_words_understood
+    assert not bench.node.crash_announcements_supported
     (beat,) = heartbeats(bench.give(TimerFired("heartbeat.next")))
     assert beat.understands
     older = msgspec.msgpack.encode(msgspec.msgpack.decode(msgspec.msgpack.encode(beat))[:-8])
     packet = msgspec.msgpack.decode(older, type=Packet)
     assert isinstance(packet, Heartbeat)
     bench.receive(msgspec.structs.replace(packet, sender=B))
-    assert not bench.node.last_words_understood
+    assert not bench.node.crash_announcements_supported
     bench.receive(msgspec.structs.replace(beat, sender=B, sequence=9))
-    assert bench.node.last_words_understood
+    assert bench.node.crash_announcements_supported
 
 
 def test_announcement_stays_valid_for_two_intervals() -> None:
@@ -227,4 +227,4 @@ def test_announcer_is_not_started_after_a_clean_exit(tmp_path: Path) -> None:
     will.seal(DatagramSealer(keys(), ALICE, SALT), ALICE, msgspec.msgpack.encode)
     will.dismiss()
     will.refresh("a", (), NOW, understood=True)
-    assert not (tmp_path / LAST_WORDS_LOCK).exists()
+    assert not (tmp_path / CRASH_ANNOUNCER_LOCK).exists()

@@ -8,7 +8,7 @@ import pytest
 from crmd.client import Client, WatchEvent
 from crmd.messages import CibChanged, CibContent, ClusterState
 from ipc.files.node_directories import NodeDirectories
-from lab.observer import Observer
+from lab.observer import StatusRecorder
 
 STATE = ClusterState(1, "n1", "n1", "S_IDLE", 1, ("n1",), True, "majority", True, (0, 1, 0), idle=True)
 EMPTY = b'<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>'  # noqa: E501
@@ -33,7 +33,7 @@ class Replaced:
 
 def test_recording_continues_after_the_whole_cib_is_replaced(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(Client, "connect", lambda _directories: Replaced())
-    observer = Observer(lambda: NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
+    observer = StatusRecorder(lambda: NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
     sight = observer.wait("both are there", lambda seen: seen.members == ("n1", "n2"), 0, 5)
     assert sight.idle
     observer.close()

@@ -2,7 +2,7 @@
 
 import json
 
-from lab.soak.client import noted
+from lab.soak.client import read_acknowledged
 from lab.soak.ledger import lost_writes
 from lab.soak.report import RoundResult, SoakResult, Writes, as_json, as_text
 from lab.soak.rounds import FAULTS, draw
@@ -30,7 +30,7 @@ def test_the_outage_is_the_longest_gap_that_ended_since_the_faults_began():
 def test_an_incomplete_line_is_not_an_acknowledgement(tmp_path):
     notes = tmp_path / "notes"
     notes.write_text("1 10.000\n2 10.030\n3 10.0")
-    assert noted(notes) == [(1, 10.0), (2, 10.03)]
+    assert read_acknowledged(notes) == [(1, 10.0), (2, 10.03)]
 
 
 def test_the_summary_names_the_worst_outage_with_its_cause_and_the_seed():

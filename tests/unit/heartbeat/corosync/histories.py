@@ -9,11 +9,11 @@ from heartbeat.supervision.events import ChildAttached, ExecutorReported, Proces
 from ipc.supervision import ExecutorState, StopEverything
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync.messaging import GroupProcess
-from lab.simulator.scenario import OF_COROSYNC, OF_MEMBERS, ON_COROSYNC, SHORT_MS, Fault, make
+from lab.simulator.scenario import COROSYNC_FAULTS, MEMBERSHIP_FAULTS, ON_COROSYNC, SHORT_MS, Fault, make
 from lab.simulator.world import World
 
 EMPTY = ExecutorReported(ExecutorState(empty=True, settled=True))
-KINDS = (*(kind for kind, _ in OF_COROSYNC), *OF_MEMBERS)
+KINDS = (*(kind for kind, _ in COROSYNC_FAULTS), *MEMBERSHIP_FAULTS)
 SETTLE_MS = 60_000
 
 

@@ -6,7 +6,7 @@ from heartbeat.config.corosync_conf import BadConf, parse, with_value
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import Timeouts, read_timeouts, with_token
 from host.corosync import node_list
-from lab.drill.messaging import scenario_of, unplayed_settings
+from lab.drill.messaging import ignored_settings, scenario_of
 from manage.drill.quorum import corosync_votes
 from manage.drill.random_messages import Request
 
@@ -72,7 +72,7 @@ def test_both_drills_agree_on_which_node_has_quorum_alone(size, options, winners
     request = Request(b"", 0, 0, 1, b"engine corosync\n", text)
     scenario, _ = scenario_of(request, names, counts_on_watchdogs=False)
     assert (scenario.corosync.two_node, scenario.corosync.tie_breaker, scenario.corosync.device_votes) == drawn
-    assert bool(unplayed_settings(request, scenario)) == (options == DEVICE)
+    assert bool(ignored_settings(request, scenario)) == (options == DEVICE)
 
 
 def test_two_node_implies_wait_for_all():
