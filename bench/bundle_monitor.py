@@ -25,10 +25,10 @@ from typing import NamedTuple
 from lxml import etree
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
-from bench.ours import Ours
-from bench.peer import Peer, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, versions
 from bench.peer_remoted import peer_remoted
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from lab.namespaces import containers
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError

@@ -24,8 +24,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.generated import probed, quiet
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
 from cib.requests import Request
 from crmd.client import Client, ClientError

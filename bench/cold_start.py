@@ -13,9 +13,9 @@ import time
 from collections.abc import Callable
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
-from bench.ours import Ours
-from bench.peer import Peer, missing, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
 from ipc.files.node_directories import NodeDirectories

@@ -18,11 +18,11 @@ from pathlib import Path
 
 import msgspec
 
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.generated import cluster
-from bench.ours import Ours
-from bench.pair import NODES, resting
-from bench.peer import TOOLS, Peer, missing, versions
+from bench.idle_cluster import NODES, resting
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import TOOLS, Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from lab.namespaces.lab import available
 from lab.namespaces.node import COMMANDS, LabError, Node
 

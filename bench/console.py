@@ -28,24 +28,24 @@ from xml.sax.saxutils import quoteattr
 import msgspec
 from starlette.testclient import TestClient
 
-from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.generated import mixed
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
 from cib.patches.patch import Create, Patch
-from console.document_source import ConnectionStatus, LoadedCib, Outlined
-from console.page_thread import PageThread
-from console.snapshot import SnapshotCache
+from console.cib_source import ConnectionStatus, LoadedCib, Outlined
+from console.cluster_snapshot import SnapshotCache
+from console.page_render_thread import PageThread
 from console.view_models.overview import overview
 from console.web.application import application
 from console.web.local_login import ENTER, LocalAuthenticator
-from console.web.request_guard import RequestGuard
+from console.web.security_middleware import RequestGuard
 from crmd.messages import AskOutline, Outline
 from crmd.serving.cluster_summary import outline
 from manage.status.controller_status import ControllerStatus
-from manage.status.incremental_state import IncrementalState
+from manage.status.incremental_cluster_state import IncrementalState
 from manage.status.recent_events import RecentEvents
+from pengine.explain.availability_types import Service
 from pengine.explain.service_availability import services
-from pengine.explain.service_types import Service
 from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone
 from pengine.scheduler import finish

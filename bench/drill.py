@@ -16,8 +16,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from bench.figures import machine, print_line
 from bench.generated import mixed, with_utilization
+from bench.reporting import machine, print_line
 
 
 def main() -> int:

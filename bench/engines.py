@@ -16,9 +16,9 @@ import msgspec
 
 from bench import failover, memory
 from bench.failover import NODES, Contestant, Move
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, table
-from bench.ours import Ours, OursOnCorosync
-from bench.peer import TOOLS, Peer, missing, versions
+from bench.pacekeeper_cluster import Ours, OursOnCorosync
+from bench.pacemaker_cluster import TOOLS, Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, table
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import COMMANDS, LabError, Node
 from lab.probe import boottime_ms

@@ -17,9 +17,9 @@ from typing import Protocol
 import msgspec
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
-from bench.ours import EXAMPLE, Ours
-from bench.peer import Peer, missing, versions
+from bench.pacekeeper_cluster import EXAMPLE, Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.outage import Kind, Recording, outage_after

@@ -16,9 +16,9 @@ import msgspec
 
 from bench import service
 from bench.failover import NODES, Contestant
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
-from bench.ours import Ours
-from bench.peer import Peer, missing, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms

@@ -17,9 +17,9 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from bench import service
-from bench.figures import clean_up_on_sigterm, machine, print_line, table
-from bench.ours import Ours
-from bench.peer import Peer, missing, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.requests import Request
 from crmd.client import Client
 from lab.namespaces.lab import Lab, available

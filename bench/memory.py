@@ -13,10 +13,10 @@ from pathlib import Path
 
 import msgspec
 
-from bench.figures import clean_up_on_sigterm, machine, print_line, table
-from bench.ours import Ours
-from bench.pair import NODES, resting
-from bench.peer import Peer, missing, versions
+from bench.idle_cluster import NODES, resting
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from lab.namespaces.lab import available
 from lab.namespaces.node import LabError, Node
 

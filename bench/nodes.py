@@ -20,10 +20,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from bench import service
-from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.many import used_ms
-from bench.ours import EXAMPLE, LOG, Ours
-from bench.peer import COROSYNC_LOG, TOOLS, Peer, missing, versions
+from bench.pacekeeper_cluster import EXAMPLE, LOG, Ours
+from bench.pacemaker_cluster import COROSYNC_LOG, TOOLS, Peer, missing, versions
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from bench.peer import TOOLS, missing
+from bench.pacemaker_cluster import TOOLS, missing
 
 PACKAGE = "pacemaker-remote"
 DAEMON = Path(TOOLS, "pacemaker-remoted")

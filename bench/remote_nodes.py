@@ -26,21 +26,21 @@ import msgspec
 from lxml import etree
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from bench.light_machines import READY
 from bench.many import POLL_S, PROVIDERS, QUIET_S
-from bench.ours import Ours
-from bench.peer import PACEMAKER_LOG, Peer, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import PACEMAKER_LOG, Peer, versions
 from bench.peer_remoted import peer_remoted
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from cib.document import Document
 from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE
 from lab.namespaces.lab import NETWORK, Lab, available
 from lab.namespaces.node import INTERFACE, LabError
-from lab.namespaces.remote_machines import add_machine
-from lab.observer import placements
+from lab.namespaces.remote_nodes import add_machine
 from lab.probe import boottime_ms
+from lab.status_recorder import placements
 
 MEMBERS = ("node1", "node2", "node3")
 CONNECTION = 'class="ocf" provider="pacemaker" type="remote"'

@@ -24,9 +24,9 @@ from types import TracebackType
 
 import msgspec
 
-from bench.figures import clean_up_on_sigterm, machine, print_line, table
 from bench.generated import SITUATIONS, cluster, mixed, without
-from bench.peer import TOOLS, missing, versions
+from bench.pacemaker_cluster import TOOLS, missing, versions
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
 from ipc.transport.framing import FrameReader, encode_frame
 from pengine.scheduler import schedule

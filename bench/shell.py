@@ -18,14 +18,14 @@ from pathlib import Path
 import pexpect
 
 from bench.commands import Call, calls, row
-from bench.figures import cell, machine, print_line, table
 from bench.generated import cluster, without
-from bench.peer import TOOLS
-from crmsh.levels.framework import ShellSession
+from bench.pacemaker_cluster import TOOLS
+from bench.reporting import cell, machine, print_line, table
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from lab.namespaces.node import COMMANDS
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 
 LOADED = 200
 TYPED = 10_000

@@ -24,8 +24,8 @@ from pathlib import Path
 
 from bench import service
 from bench.failover import ANSWER_S, NODES, SETTLE_S, client_of, first_answer
-from bench.figures import cell, clean_up_on_sigterm, machine, print_line, table
-from bench.ours import EXAMPLE, LOG, Ours, ha_cf
+from bench.pacekeeper_cluster import EXAMPLE, LOG, Ours, ha_cf
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, table
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms

@@ -7,12 +7,10 @@ listed from the lowest layer to the highest. A layer never imports a higher one.
     catalogue     definitions of all options and meta attributes
     tree          the XML tree; the only layer that imports lxml               `document`
     patches       differences between versions                                 `patchset`
-    typed         typed views and request builders for daemons and tools       `configuration`, `status`, `settings`
-    validation    schema validation and its error messages                     `schema`
-    upgrade       conversion to newer schema versions
-    checking      semantic checks of a valid configuration                     `checks`
-    access        access control lists (ACLs)
-    editing       the create, modify, replace and delete operations            `operations`
-    replication   synchronisation of the nodes' copies                         `replica`, `replica_messages`
-    disk          files on disk                                                `store`
+    typed         typed views and request builders for daemons and tools       `configuration`, `status`,
+    `property_requests` validation    schema validation and its error messages                     `schema` upgrade
+    conversion to newer schema versions checking      semantic checks of a valid configuration
+    `checks` access        access control lists (ACLs) editing       the create, modify, replace and delete operations
+    `operations` replication   synchronisation of the nodes' copies                         `replica`,
+    `replica_messages` disk          files on disk                                                `store`
 """

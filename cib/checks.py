@@ -11,25 +11,25 @@ from difflib import get_close_matches
 from msgspec.structs import replace
 
 from cib.catalogue.cluster_options import OPTION_BY_NAME
-from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
+from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.catalogue.resource_meta import META_BY_NAME
-from cib.catalogue.supported_classes import not_run_message, why_not_run
+from cib.catalogue.supported_resource_classes import not_run_message, why_not_run
 from cib.catalogue.value_checks import problem
 from cib.checking.bundle_storage import check_bundle_storage
+from cib.checking.contradictory_constraints import check_placement
 from cib.checking.ordering_loops import describe_loop, ordering_loops
-from cib.checking.placement import check_placement
 from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS
 from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element, elements, name_of
-from cib.upgrade.in_memory import upgrade_in_memory
+from cib.upgrade.in_memory_upgrade import upgrade_in_memory
 from cib.values.dates import parse_instant
 from cib.values.regex_matcher import posix_pattern
 from cib.values.regex_parser import PatternError
-from cib.values.reports import Report, Severity
 from cib.values.scalars import ValueFormatError, boolean_or, parse_interval_ms
+from cib.values.validation_reports import Report, Severity
 from ipc.agent_classes import NEVER_PROMOTED
 
 _RESOURCE_NAMES = frozenset({"primitive", "group", "clone", "master", "bundle", "template", "tag"})

@@ -1,7 +1,7 @@
 """Typed access to the parts of the configuration that the daemons need, with Pacemaker's defaults.
 
 This module understands option names from old schemas itself, because upgrading a large document would block the event
-loop. The scheduler and the tools use `cib.upgrade.in_memory` instead.
+loop. The scheduler and the tools use `cib.upgrade.in_memory_upgrade` instead.
 
 Source: Pacemaker Explained, "Cluster options", "Nodes", "Fencing".
 """
@@ -15,7 +15,7 @@ from typing import Literal
 import msgspec
 
 from cib.catalogue.effective_options import EffectiveOptions
-from cib.catalogue.former_names import CLUSTER_NAMES, CLUSTER_NAMES_OF_3, fencing_parameter
+from cib.catalogue.legacy_option_names import CLUSTER_NAMES, CLUSTER_NAMES_OF_3, fencing_parameter
 from cib.document import Document
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element, elements, finder, name_of

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from cib.values.version import CibVersion
 from ipc import exit_codes
 

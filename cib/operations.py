@@ -12,22 +12,22 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
+from cib.access.acl_restricted_edits import edit_filtered_copy
 from cib.access.acls import Access, Subject, access_for
-from cib.access.error_filter import filter_error
-from cib.access.restricted_edits import edit_filtered_copy
-from cib.access.write_checks import check_changes
+from cib.access.validation_error_filter import filter_error
+from cib.access.write_permission_checks import check_changes
 from cib.document import Document
-from cib.editing import edits
+from cib.editing import write_operations
 from cib.editing.query import query
 from cib.errors import CibError, FeatureSetError, InvalidRequestError, OldDataError, SchemaError
-from cib.patches.from_journal import changes_of
+from cib.patches.from_undo_journal import changes_of
 from cib.patches.patch import Patch
 from cib.requests import OperationName, Request
 from cib.tree.digest import VOLATILE
 from cib.tree.elements import Attributes, AttributesChanged, Inserted, JournalEntry, attributes_of
 from cib.values.parameter_digests import WITH_REMOTE_NODES
-from cib.values.reports import Report
 from cib.values.scalars import compare_versions
+from cib.values.validation_reports import Report
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 
 __all__ = ["Applied", "OperationName", "Origin", "Request", "Validator", "apply_requests", "query", "read", "seal"]
@@ -149,7 +149,7 @@ def _perform_one(
     if access is not None and limited:
         refuse_errors(edit_filtered_copy(access, document, request, lambda seen: _edit(seen, request, keep_status)))
     elif request.op == "upgrade":
-        told = edits.upgrade(document)
+        told = write_operations.upgrade(document)
     else:
         whole = _edit(document, request, keep_status)
     entries = document.entries_since(mark)
@@ -177,19 +177,19 @@ def _edit(document: Document, request: Request, keep_status: bool) -> bool:
     """Perform a modifying request. Return whether it counts as a change even if nothing differs."""
     match request.op:
         case "modify":
-            edits.modify(document, request)
+            write_operations.modify(document, request)
         case "create":
-            edits.create(document, request)
+            write_operations.create(document, request)
         case "delete":
-            edits.delete(document, request)
+            write_operations.delete(document, request)
         case "replace":
-            return edits.replace(document, request, keep_status=keep_status)
+            return write_operations.replace(document, request, keep_status=keep_status)
         case "erase":
-            edits.erase(document)
+            write_operations.erase(document)
         case "bump":
-            edits.bump(document)
+            write_operations.bump(document)
         case "patch":
-            edits.patch(document, request)
+            write_operations.patch(document, request)
         case _:
             raise InvalidRequestError(f"unknown operation '{request.op}'")
     return False

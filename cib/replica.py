@@ -35,7 +35,7 @@ from cib.replica_messages import (
     Snapshot,
     Update,
 )
-from cib.replication.background_work import (
+from cib.replication.background_validation import (
     DocumentRead,
     Examined,
     PatchCopy,
@@ -45,6 +45,7 @@ from cib.replication.background_work import (
     read_document,
 )
 from cib.replication.configuration_cache import ConfigurationParts
+from cib.replication.disk_write_scheduler import RETRY_TIMER, Persister
 from cib.replication.dry_run import WriteConditions
 from cib.replication.events import (
     TIMER_PREFIX,
@@ -64,11 +65,10 @@ from cib.replication.events import (
     StoreEvent,
     WriteDone,
 )
-from cib.replication.history import HistoryPoint, Stamp
 from cib.replication.pending_writes import PendingWrite, PendingWrites
-from cib.replication.persister import RETRY_TIMER, Persister
 from cib.replication.replica_state import ReplicaSettings, ReplicaState
-from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
+from cib.replication.version_history import HistoryPoint, Stamp
+from cib.replication.write_sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
 from ipc import exit_codes
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds

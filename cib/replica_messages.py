@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from cib.patches.patch import Patch
-from cib.replication.history import HistoryPoint, Stamp, WriteId
+from cib.replication.version_history import HistoryPoint, Stamp, WriteId
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
 

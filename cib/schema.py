@@ -13,10 +13,10 @@ import schemas
 from cib.document import Document
 from cib.tree.schema_versions import NONE, is_legacy_schema, schema_names
 from cib.tree.xml import Element, RelaxNg, shell_of
-from cib.validation.explain import explain
-from cib.validation.integrity import integrity
+from cib.validation.error_messages import explain
+from cib.validation.id_integrity import integrity
 from cib.validation.relax_ng import cib_grammar
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 
 RULES_DEEP = 8
 """The deepest rule nesting that is validated by libxml2.

@@ -1,7 +1,7 @@
 """Builds CIB requests that update the status section, in Pacemaker's format.
 
 The requests address elements by their full path of ids, so that no search is needed. `classify` (from
-`cib.typed.changes`) converts status patches back to typed values.
+`cib.typed_views.change_events`) converts status patches back to typed values.
 
 Source: Pacemaker's status section (node_state, lrm history, transient attributes).
 """
@@ -17,12 +17,12 @@ import msgspec
 from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import serialise
-from cib.typed.changes import Change, classify
-from cib.typed.transient_node_attributes import PRIVATE
+from cib.typed_views.change_events import Change, classify
+from cib.typed_views.transient_node_attributes import PRIVATE
 from cib.values.attribute_names import attribute_id
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
-from ipc.text.integers import is_signed_number
+from ipc.text.integer_parsing import is_signed_number
 
 __all__ = [
     "Change",

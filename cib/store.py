@@ -22,8 +22,8 @@ from pathlib import Path
 
 import msgspec
 
-from cib.disk.archive_listing import ARCHIVE
-from cib.disk.files import Files
+from cib.disk.archived_versions import ARCHIVE
+from cib.disk.file_operations import Files
 from cib.disk.journal import JOURNAL, Journal, JournalEntry
 from cib.disk.secret_redaction import secret_pairs
 from cib.disk.startup_recovery import (
@@ -41,9 +41,9 @@ from cib.document import Document, pretty_printed
 from cib.errors import UNWRITABLE_STATE_WARNING, CibError
 from cib.operations import Validator
 from cib.replication.events import Persist, Persisted, PersistFailed, StoreEffect, StoreEvent
-from cib.replication.history import HistoryPoint
+from cib.replication.version_history import HistoryPoint
 from cib.tree.xml import new_element
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from cib.values.version import VERSION_ATTRIBUTES
 from ipc.log.record import Level, Note
 from ipc.transport.safe_decoding import from_json

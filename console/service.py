@@ -15,20 +15,20 @@ import sys
 import msgspec
 from uvicorn import Server
 
-from console.page_thread import PageThread
+from console.page_render_thread import PageThread
 from console.privileged.client import PrivilegedClient
 from console.privileged.web_settings import InheritedDescriptors, WebSettings
-from console.web import pages
+from console.web import template_rendering
 from console.web.application import application
+from console.web.cluster_subscriptions import Subscriptions
 from console.web.connection_limits import ConnectionLimits
 from console.web.listener import accept_connections
 from console.web.login import NodeAuthenticator
-from console.web.other_consoles import Peers, use_node_certificate
-from console.web.request_guard import RequestGuard
+from console.web.peer_console_client import Peers, use_node_certificate
+from console.web.security_middleware import RequestGuard
 from console.web.server import configuration
-from console.web.subscriptions import Subscriptions
 from console.web.url_prefix import UrlPrefixMiddleware
-from crmd.remote_access.limits import block_of
+from crmd.remote_access.login_limits import block_of
 
 
 async def serve(handed: InheritedDescriptors, how: WebSettings) -> None:
@@ -45,7 +45,7 @@ async def serve(handed: InheritedDescriptors, how: WebSettings) -> None:
     if config.ssl is not None:
         use_node_certificate(config.ssl, f"/proc/self/fd/{handed.for_nodes}")
     os.close(handed.for_nodes)
-    pages.load_all()
+    template_rendering.load_all()
     _drop_privileges(how.uid, how.gid)
     server = Server(config)
     resting = asyncio.create_task(subjects.close_idle())

@@ -7,7 +7,7 @@ A component puts its effects into an `outbox`, and the controller passes them to
 Where events are handled:
 
 - Membership change: `crmd.local_member`, `crmd.member.membership`, then `crmd.dc.node_states`
-- DC election: `crmd.member.election`, `crmd.member.accepted_dc`
+- DC election: `crmd.member.election`, `crmd.member.dc_acceptance`
 - Start or end of a DC's term: `crmd.dc_term`
 - Actions of a transition: `crmd.dc.action_execution`, `crmd.dc.fencing_requests`
 - Action requests and their results: `crmd.member.local_executor`, then `crmd.dc.results`
@@ -15,7 +15,7 @@ Where events are handled:
 - Client requests: `crmd.serving.requests`, and `crmd.dc.client_requests` if they need the DC
 - Private attributes: `crmd.serving.private_attribute_requests`, `crmd.dc.private_attribute_updates`,
   `crmd.member.private_attributes`
-- CIB changes: `crmd.local_replica`
+- CIB changes: `crmd.local_cib_replica`
 - Abandoned live drills: `crmd.dc.abandoned_drills`
 - Node shutdown: `crmd.node_shutdown`, `crmd.member.local_resource_stop`
 - Timers: `crmd.timers`

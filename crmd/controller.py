@@ -18,10 +18,10 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.replica import Replica
-from cib.replication.background_work import DocumentRead, Examined, TriedOut
+from cib.replication.background_validation import DocumentRead, Examined, TriedOut
 from cib.replication.dry_run import WriteConditions
 from cib.replication.events import TIMER_PREFIX, Persisted, PersistFailed, RoleChanged
-from crmd import notices
+from crmd import status_warnings
 from crmd.dc import draining_nodes
 from crmd.dc.client_requests import fencing_reply
 from crmd.dc.coordinator import Coordinator
@@ -48,8 +48,7 @@ from crmd.events import (
     ToHeartbeat,
     WallClock,
 )
-from crmd.local_member import LocalMember, PartEffect, PeerChanged
-from crmd.local_replica import (
+from crmd.local_cib_replica import (
     CibAdopted,
     CibEffect,
     ConfigurationHere,
@@ -60,7 +59,9 @@ from crmd.local_replica import (
     ReplicaInStep,
     WriteEnded,
 )
-from crmd.member.accepted_dc import OfferVerdict
+from crmd.local_member import LocalMember, PartEffect, PeerChanged
+from crmd.member.dc_acceptance import OfferVerdict
+from crmd.member.dc_follower import OFFER_TIMER, SILENCE_TIMER, LetGo
 from crmd.member.election import (
     VOTE_TIMER,
     Candidacy,
@@ -70,7 +71,6 @@ from crmd.member.election import (
     VotedLate,
     WonElection,
 )
-from crmd.member.follower import OFFER_TIMER, SILENCE_TIMER, LetGo
 from crmd.member.local_executor import RanHere, TableHere
 from crmd.member.local_fencer import FencingOver
 from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
@@ -248,8 +248,8 @@ class Controller:
         """Return the status notices from this node's point of view."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
         waiting_for = draining_nodes.drain_notices(membership.draining, fencing=options.stonith_enabled)
-        waiting_for += notices.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
-        return dict.fromkeys(waiting_for, OTHER) | notices.cluster_notices(
+        waiting_for += status_warnings.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
+        return dict.fromkeys(waiting_for, OTHER) | status_warnings.cluster_notices(
             options,
             membership.settings,
             replace(membership.quorum, config_writes=self._allows_writes),

@@ -12,10 +12,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.replica_messages import Outcome
-from cib.typed.changes import classify
+from cib.typed_views.change_events import classify
 from crmd.dc.abort_reasons import abort_for
 from crmd.dc.action_execution import PATIENCE_TIMER, Execution
-from crmd.dc.admission import GATE_TIMER
+from crmd.dc.attribute_dampening import DAMPEN_TIMER
 from crmd.dc.coordinator import (
     BEAT_TIMER,
     BURST_TIMER,
@@ -26,13 +26,13 @@ from crmd.dc.coordinator import (
     Coordinator,
     Hold,
 )
-from crmd.dc.dampening import DAMPEN_TIMER
 from crmd.dc.draining_nodes import blocks_scheduling
 from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.ha_cf_rollout import FILES_TIMER
-from crmd.dc.inherited_operations import FOREIGN_TIMER
 from crmd.dc.join import JOIN_TIMER, Join
+from crmd.dc.node_admission import GATE_TIMER
+from crmd.dc.operations_of_previous_dc import FOREIGN_TIMER
 from crmd.dc.outbox import (
     AdoptCib,
     AskOwnTable,
@@ -45,15 +45,15 @@ from crmd.dc.outbox import (
     TakeRole,
     Write,
 )
+from crmd.dc.remote.action_routing import Routes
 from crmd.dc.remote.nodes import REMOTE_TIMER
-from crmd.dc.remote.routes import Routes
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
 from crmd.dc.two_node_fencing_delay import fencing_delay_ms
-from crmd.dc.withheld_actions import WITHHELD_TIMER
+from crmd.dc.withheld_action_retry import WITHHELD_TIMER
 from crmd.events import ControllerSettings, ToPolicyEngine
+from crmd.local_cib_replica import DcWrite, OthersChanged, dc_role
 from crmd.local_member import LocalMember
-from crmd.local_replica import DcWrite, OthersChanged, dc_role
 from crmd.member.local_fencer import FencingOrigin, FencingOver
 from crmd.messages import ClusterState, Failed, UpdateAttribute
 from crmd.outbox import Common, Outbox, take

@@ -2,8 +2,8 @@
 
 The shell performs effects in order. `CibPatched` and `CibReplaced` precede any `ToPolicyEngine` that depends on them,
 and `Persist` precedes the messages that report a change as stored. The replica's storage (`cib.store`) and validation
-(`cib.replication.background_work`) effects are passed through unchanged. They run in order outside the event loop, and
-their results return as events.
+(`cib.replication.background_validation`) effects are passed through unchanged. They run in order outside the event
+loop, and their results return as events.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import msgspec
 from cib.configuration import MachineAddress
 from cib.patchset import Patch
 from cib.replica import StoreEffect, StoreEvent
-from cib.replication.background_work import BackgroundResult, BackgroundWork
+from cib.replication.background_validation import BackgroundResult, BackgroundWork
 from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
 from crmd.remote_messages import MachineToMember, MemberToMachine
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
@@ -84,7 +84,7 @@ class ClientAsked(msgspec.Struct, frozen=True, tag=True):
     program: str = "tool"
     """The client's program name, which the CIB records as the origin of a change."""
     asker: str = ""
-    """A description of the client for the log and the fencing history (`crmd.requester`)."""
+    """A description of the client for the log and the fencing history (`crmd.request_origin`)."""
 
 
 class WallClock(msgspec.Struct, frozen=True, tag=True):

@@ -24,12 +24,8 @@ from crmd.events import (
     ToClient,
     ToHeartbeat,
 )
-from crmd.local_replica import (
-    CibEffect,
-    LocalReplica,
-    dc_role,
-    member_role,
-)
+from crmd.local_cib_replica import CibEffect, LocalReplica, dc_role, member_role
+from crmd.member.dc_follower import OFFER_TIMER, Follower, LetGo
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
     Candidacy,
@@ -37,8 +33,7 @@ from crmd.member.election import (
     ElectionEffect,
 )
 from crmd.member.fence_device_queries import DeviceQueries
-from crmd.member.fencing_checks import FencingChecks
-from crmd.member.follower import OFFER_TIMER, Follower, LetGo
+from crmd.member.fence_device_tests import FencingChecks
 from crmd.member.ha_cf_changes import LocalFiles
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer

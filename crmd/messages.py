@@ -8,7 +8,7 @@ from typing import Literal
 
 import msgspec
 
-from cib.access.rights_summary import Part
+from cib.access.user_permission_summary import Part
 from cib.requests import Request as CibRequest
 from cib.requests import Write
 from heartbeat.file_changes import FileChange, FilesTaken
@@ -255,7 +255,7 @@ class LookAround(msgspec.Struct, frozen=True, tag=True):
     id: int
     node: str
     topic: str = "surroundings"
-    """Selects a program of `crmd.daemon.inspector`."""
+    """Selects a program of `crmd.daemon.health_inspection_runner`."""
     question: bytes = b""
     """The program's standard input."""
 
@@ -561,7 +561,7 @@ class Outline(msgspec.Struct, frozen=True, tag=True):
     xml: bytes = b""
     """The abridged CIB from `Document.to_outline_bytes`."""
     services: bytes = b""
-    """The latest service states (`pengine.explain.service_types.Service`), encoded as MessagePack."""
+    """The latest service states (`pengine.explain.availability_types.Service`), encoded as MessagePack."""
     state: str = ""
     """The CIB version from which `services` was computed."""
 

@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Never
 
-from cib.typed.unmanaged_resources import unmanaged
+from cib.typed_views.unmanaged_resources import unmanaged
 from cib.values.attribute_names import base_name, promotion_score_name
 from crmd.events import ControllerSettings, ToHeartbeat
-from crmd.local_replica import LocalReplica, MarkWrite, NodeWrite
-from crmd.member.follower import Follower, LetGo
+from crmd.local_cib_replica import LocalReplica, MarkWrite, NodeWrite
+from crmd.member.dc_follower import Follower, LetGo
 from crmd.member.local_executor import LocalExecutor
 from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
 from crmd.member.membership import KnownMembership
 from crmd.outbox import Outbox
 from crmd.peer_messages import LEFT_RUNNING, OrderDone
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.left_running import LeftResource, to_text
+from crmd.recorded.resources_left_running import LeftResource, to_text
 from heartbeat.messages import Reset, StopReady, StopWaits
 from ipc.time_units import Milliseconds
 

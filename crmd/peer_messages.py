@@ -14,7 +14,7 @@ import msgspec
 
 from cib.configuration import MachineAddress
 from cib.replica_messages import ReplicaMessage, Settled
-from cib.replication.history import HistoryPoint
+from cib.replication.version_history import HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import Deaf, Member
@@ -54,7 +54,7 @@ ERRANDS = "errands"
 REMOTE_NODES = "remote-nodes"
 """Capability: connects to remote nodes and runs agents in containers (`ToRemote`, `TryToReach`)."""
 DRILLS = "drills"
-"""Capability: rolls back a live drill as DC, and records its outages as planned (`crmd.drill_mark`)."""
+"""Capability: rolls back a live drill as DC, and records its outages as planned (`crmd.running_drill_record`)."""
 WAITING_VALUES = "waiting-values"
 """Capability: reports dampened values that the DC has not written yet (`Dampened`)."""
 ABILITIES = (
@@ -277,7 +277,9 @@ class LeaveOrder(msgspec.Struct, frozen=True, tag=True):
     stamp: OrderStamp
     key: str
     leave_running: bool = False
-    """Whether remaining resources may keep running, because all members honour `crmd.recorded.left_running`."""
+    """Whether remaining resources may keep running, because all members honour
+    `crmd.recorded.resources_left_running`.
+    """
 
 
 class OrderDone(msgspec.Struct, frozen=True, tag=True):
@@ -323,7 +325,7 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
     request: ClientRequest
     user: str
     asker: str = ""
-    """A description of the client (`crmd.requester`). Older releases leave it empty."""
+    """A description of the client (`crmd.request_origin`). Older releases leave it empty."""
 
 
 class ForwardAnswer(msgspec.Struct, frozen=True, tag=True):

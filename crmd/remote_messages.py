@@ -153,7 +153,7 @@ class Trusted(msgspec.Struct, frozen=True, tag=True):
 
 
 class Inspect(msgspec.Struct, frozen=True, tag=True):
-    """Run a read-only program of `crmd.daemon.inspector`. Answered with Inspected.
+    """Run a read-only program of `crmd.daemon.health_inspection_runner`. Answered with Inspected.
 
     It is sent on a separate link, because an earlier version closes a link on which it receives this message.
     """

@@ -13,13 +13,13 @@ from pathlib import Path
 import msgspec
 
 from crmd.classic_import.fencing import FencingProblem, convert_line
-from crmd.classic_import.files import can_fence_with, finder_of, parameter_files, status_reader_of
 from crmd.classic_import.haresources import ResourceLine, read_haresources
+from crmd.classic_import.input_files import can_fence_with, finder_of, parameter_files, status_reader_of
 from crmd.classic_import.primitives import convert
 from crmd.daemon.configuration_check import cib_problems
 from heartbeat.config.cib_import_settings import StonithLine
 from ipc.files.node_directories import NodeDirectories
-from ipc.text.config_problems import Problem, has_errors, render
+from ipc.text.config_file_errors import Problem, has_errors, render
 from lrmd.classes.legacy_stonith_plugins import PACKAGE
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
-from cib.catalogue.setting import Setting
 
 PAGE = Path(__file__).parent / "user/options.md"
 VALUES = {

@@ -21,7 +21,7 @@ from heartbeat.daemon.native_stack import HeartbeatDaemon
 from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.lock_file import take_lock
 from heartbeat.preflight_checks import check_files
-from heartbeat.realtime import release_large_blocks_eagerly
+from heartbeat.realtime_scheduling import release_large_blocks_eagerly
 from heartbeat.supervision.child_processes import CommandOf
 from heartbeat.systemd_unit import notify
 from ipc.files.node_directories import NodeDirectories

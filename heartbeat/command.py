@@ -24,13 +24,13 @@ from heartbeat.corosync.runtime_config import RingUnusable
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from heartbeat.preflight_checks import check_all
-from heartbeat.realtime import starved_ms
+from heartbeat.realtime_scheduling import starved_ms
 from ipc import entry_points
-from ipc.access.permission_denied import NotPermitted
+from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 Answer = TypeVar("Answer", Status, Stopped, FilesTaken)

@@ -23,6 +23,7 @@ from heartbeat.messages import (
     Transmit,
 )
 from heartbeat.packets import Packet
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.session.messages import (
     CloseLink,
     PeerLinkDown,
@@ -45,7 +46,6 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
-from heartbeat.timing import Timing
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired

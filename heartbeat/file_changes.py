@@ -7,7 +7,7 @@ from typing import Literal
 
 import msgspec
 
-from ipc.text.config_problems import Severity
+from ipc.text.config_file_errors import Severity
 
 
 class AddNode(msgspec.Struct, frozen=True, tag=True):

@@ -30,7 +30,7 @@ from heartbeat.daemon.orphaned_resources import POLL_MS, OrphanedResources
 from heartbeat.network.interfaces import SocketAddress, socket_address
 from heartbeat.network.link_sender import open_send_socket
 from heartbeat.packets import Remains
-from heartbeat.realtime import become_realtime, boot_clock
+from heartbeat.realtime_scheduling import become_realtime, boot_clock
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Level, Note, render
 from ipc.log.rotation import follow_rotation

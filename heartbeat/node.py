@@ -43,6 +43,7 @@ from heartbeat.messages import (
 )
 from heartbeat.messaging_layer import Lifecycle, MessagingLayer
 from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
+from heartbeat.protocol_timeouts import FEW_PEERS, Timing
 from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
 from heartbeat.quorum.state import QuorumState
 from heartbeat.quorum.watchdog_fencing import ResetPromise
@@ -72,7 +73,6 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
-from heartbeat.timing import FEW_PEERS, Timing
 from heartbeat.views.draining_peers import TIMER_PREFIX as DRAIN_TIMERS
 from heartbeat.views.failure_detector import TIMER_PREFIX as DETECTOR_TIMERS
 from heartbeat.views.failure_detector import Detector

@@ -23,7 +23,7 @@ from heartbeat.network.links import LinkError, check_links, plan_links
 from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
-from ipc.text.config_problems import Problem, Severity, has_errors, render
+from ipc.text.config_file_errors import Problem, Severity, has_errors, render
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 SUBPROCESS_S_MAX = 300.0

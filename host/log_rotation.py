@@ -15,10 +15,10 @@ from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.preflight_checks import running_status
 from host.joining import remoted_control
 from ipc import exit_codes
-from ipc.access.permission_denied import NotPermitted
+from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 ANSWER_S_MAX = 60.0
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rotation import OUTPUT_VARIABLE
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
 

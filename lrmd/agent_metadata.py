@@ -11,8 +11,8 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from ipc.text.integers import is_number
-from lrmd.actions import RELOADS
+from ipc.text.integer_parsing import is_number
+from lrmd.action_types import RELOADS
 from lrmd.messages import AgentTraits
 
 LEGACY_RELOAD = "reload"

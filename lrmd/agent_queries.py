@@ -13,9 +13,9 @@ from ipc.access.secret_files import MARK
 from ipc.transport.unix_sockets import Connection
 from lrmd.agent_finder import AgentFinder
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, ProcessEnd
+from lrmd.agent_timeouts import DEFAULT_TIMEOUT_MS
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.messages import Agents, ExecutorToController, ListAgents, OcfExit, Operation, OperationStatus, Ran, RunOnce
-from lrmd.running_agents import DEFAULT_TIMEOUT_MS
 from lrmd.wire import encode
 
 TOOL_ACTIONS = frozenset({"meta-data", "validate-all"})

@@ -1,6 +1,6 @@
 """Resources whose agent cannot report a status are assumed to be running on the node that started them."""
 
-from lrmd.actions import STONITH, is_probe
+from lrmd.action_types import STONITH, is_probe
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.exit_code_mapping import SCRIPTS
 from lrmd.messages import OcfExit, Operation, OperationStatus

@@ -24,18 +24,19 @@ from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
-from lrmd.actions import RELOADS, STONITH
+from lrmd.action_types import RELOADS, STONITH
 from lrmd.agent_environment import exit_reason
+from lrmd.agent_error_output import error_lines, has_failed
 from lrmd.agent_finder import AgentFinder
 from lrmd.agent_log_errors import logged_problems, logged_reason
 from lrmd.agent_metadata import NEED_TRAITS, RELOAD
 from lrmd.agent_path import installed_commands, provide_commands
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, AgentProcesses, ProcessEnd, signal_group
 from lrmd.agent_queries import FIRST_QUERY_ID, ToolQueries, ToolRun
+from lrmd.agent_timeouts import DEFAULT_TIMEOUT_MS
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.client_connections import ExecutorClients
 from lrmd.containers.manager import TOOL_RUNS, HostedContainers, metadata_key
-from lrmd.error_lines import error_lines, has_failed
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
@@ -66,12 +67,11 @@ from lrmd.events import (
 )
 from lrmd.executor import Executor
 from lrmd.exit_code_mapping import to_ocf
+from lrmd.failed_service_logs import log_command, read_log, whole_lines
 from lrmd.messages import AgentName, ControllerToExecutor, OcfExit, Operation, OperationStatus
 from lrmd.metadata_cache import LIMIT_S, MetadataCache, is_metadata_run
-from lrmd.run_directory import RunDirectory
-from lrmd.running_agents import DEFAULT_TIMEOUT_MS
 from lrmd.saved_secrets import SavedSecrets
-from lrmd.service_log import log_command, read_log, whole_lines
+from lrmd.saved_state_files import RunDirectory
 from lrmd.supervisor_link import SupervisorLink
 
 LOCK_ATTEMPTS = 5

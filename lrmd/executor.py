@@ -17,8 +17,10 @@ from ipc.log.record import Level, Note
 from ipc.supervision import ExecutorState, StopEverything, ViewState
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from lrmd import assumed_resource_state, results, start_parameters
-from lrmd.actions import ACTIVATING, CHANGES_STATE, found_stopped, is_probe
+from lrmd import assumed_resource_state, operation_results, start_parameters
+from lrmd.action_types import ACTIVATING, CHANGES_STATE, found_stopped, is_probe
+from lrmd.agent_timeouts import ProcessRun, ProcessRuns, is_run_timer
+from lrmd.emergency_resource_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
@@ -63,15 +65,13 @@ from lrmd.messages import (
     ResourceTable,
     RunOnce,
 )
-from lrmd.one_off_runs import OnceRuns
+from lrmd.one_off_agent_runs import OnceRuns
 from lrmd.operation_queue import OperationQueues, is_delay_timer
 from lrmd.recurring_operations import RecurringSchedule, is_recurring_timer
 from lrmd.resource_registry import Registry
 from lrmd.resource_state import HistoryDeletion, JobKind, QueuedOperation, Recurring, ResourceQueue
-from lrmd.running_agents import ProcessRun, ProcessRuns, is_run_timer
-from lrmd.self_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.settings import ExecutorSettings
-from lrmd.stale_requests import Refusal, RequestGate
+from lrmd.stale_request_filter import Refusal, RequestGate
 from lrmd.start_parameters import ExecutionStep
 
 _GRACE_TIMER = "self-stop"
@@ -189,7 +189,7 @@ class Executor:
             self._begin_incarnation(hello.generation)
         self._report(self._registry.table(self._gate.newest))
         for result in self._registry.unacknowledged():
-            self._report(results.without_request(result))
+            self._report(operation_results.without_request(result))
 
     def _admit(self, message: Execute | Cancel | Forget, *, stops: bool) -> bool:
         """Return whether a request is accepted. If it is not, reply with `Refused`."""
@@ -236,7 +236,7 @@ class Executor:
             resource.forget_recurring(message.action, message.interval_ms)
         recurring = resource.recurring.get((message.action, message.interval_ms)) if resource else None
         if resource is None or recurring is None:
-            self._report(results.nothing_to_cancel(message, resource.agent if resource else None))
+            self._report(operation_results.nothing_to_cancel(message, resource.agent if resource else None))
             return
         recurring.cancel = message
         self._timetable.end(resource, recurring)
@@ -287,7 +287,7 @@ class Executor:
         run, effects = self._runs.end(event.run_id)
         if run is None:
             return
-        outcome = results.outcome_of(event, run)
+        outcome = operation_results.outcome_of(event, run)
         if (answer := self._once.ended(event, outcome)) is not None:
             self._report(answer)
         if (owner := self._turns.release(event.run_id)) is not None:
@@ -352,11 +352,11 @@ class Executor:
 
     def _conclude(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         """Save a result, then report it to the controller."""
-        result = results.finished(job, outcome)
+        result = operation_results.finished(job, outcome)
         resource.remember(result)
         self._registry.save(resource)
         self._report(result)
-        if (note := results.warning(result, job.agent or result.operation.agent)) is not None:
+        if (note := operation_results.warning(result, job.agent or result.operation.agent)) is not None:
             self._out.append(note)
 
     def _recurring_ended(
@@ -381,7 +381,7 @@ class Executor:
 
     def _answer_cancel(self, recurring: Recurring) -> None:
         if recurring.cancel is not None:
-            self._report(results.cancelled(recurring.cancel, recurring.call_id, recurring.operation))
+            self._report(operation_results.cancelled(recurring.cancel, recurring.call_id, recurring.operation))
 
     # timers
 
@@ -436,7 +436,7 @@ class Executor:
         if (owner := self._turns.owner(run.run_id)) is not None:
             resource, job = owner
             if not job.reported:
-                self._job_ended(resource, job, results.stuck(run, self._now, job.begun_at, self._wall))
+                self._job_ended(resource, job, operation_results.stuck(run, self._now, job.begun_at, self._wall))
                 job.reported = True
 
     # Recovery after a restart
@@ -507,7 +507,7 @@ class Executor:
         self, resource: ResourceQueue, job: QueuedOperation, reason: str, *, unknown: bool
     ) -> None:
         """Report an operation that has no result. With `unknown`, the resource needs a probe to determine its state."""
-        result = results.lost(job, reason, self._wall)
+        result = operation_results.lost(job, reason, self._wall)
         if unknown:
             self._registry.lost(resource, job.operation)
             self._schedule_self_probe(resource.name)

@@ -6,11 +6,11 @@ from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
 from lrmd import start_parameters
+from lrmd.agent_timeouts import ProcessRuns
 from lrmd.events import Effect
 from lrmd.messages import Operation
 from lrmd.resource_registry import Registry
 from lrmd.resource_state import HistoryDeletion, QueuedOperation, ResourceQueue
-from lrmd.running_agents import ProcessRuns
 from lrmd.start_parameters import ExecutionStep
 
 _TIMER = "delay:"

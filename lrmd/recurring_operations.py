@@ -7,9 +7,9 @@ from ipc.timers import CancelTimer, SetTimer
 from lrmd.events import Effect
 from lrmd.messages import Finished, OcfExit, OperationStatus
 from lrmd.operation_queue import OperationQueues
+from lrmd.operation_results import without_result
 from lrmd.resource_registry import Registry
 from lrmd.resource_state import QueuedOperation, Recurring, ResourceQueue
-from lrmd.results import without_result
 
 _TIMER = "recurring:"
 

@@ -3,7 +3,7 @@
 import msgspec
 
 from ipc.log.record import Note
-from lrmd.actions import RELOADS, STARTS, STONITH, announces_migration, is_probe, may_be_active, reports_active
+from lrmd.action_types import RELOADS, STARTS, STONITH, announces_migration, is_probe, may_be_active, reports_active
 from lrmd.events import (
     DropResource,
     Effect,

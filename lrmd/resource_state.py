@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 from ipc.time_units import Milliseconds
-from lrmd.actions import CHANGES_STATE, expected_exit, is_expected
+from lrmd.action_types import CHANGES_STATE, expected_exit, is_expected
 from lrmd.events import SavedJob, SavedRecurring, SavedResource, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import (

@@ -10,7 +10,7 @@ from ipc.access.secret_files import MARK
 from lrmd.agent_finder import AgentFinder
 from lrmd.events import NoteOperation, SavedResource
 from lrmd.messages import Operation
-from lrmd.run_directory import RunDirectory, SecretValues
+from lrmd.saved_state_files import RunDirectory, SecretValues
 
 
 class SavedSecrets:

@@ -19,7 +19,7 @@ from enum import Enum
 
 import msgspec
 
-from lrmd.actions import RELOADS, STARTS, STONITH, is_probe, may_be_active, reports_active
+from lrmd.action_types import RELOADS, STARTS, STONITH, is_probe, may_be_active, reports_active
 from lrmd.events import SavedResource, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus

@@ -4,7 +4,7 @@ Functions return values and report progress through callbacks. They never use a 
 command's arguments and environment.
 
 - `common`: errors, remedies, option parsing, XML output and file helpers
-- `backend`: access to the CIB of a live cluster or in a file
+- `cib_backend`: access to the CIB of a live cluster or in a file
 - `language`: crm configuration syntax and its conversion to and from XML
 - `agents`: agent metadata and local agent runs
 - `configuration`: editing, verifying and committing a working copy

@@ -7,7 +7,7 @@ import re
 
 from cib.tree.xml import MalformedXml
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import PATTERNS

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import call_timeouts

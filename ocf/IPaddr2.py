@@ -12,7 +12,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import arp

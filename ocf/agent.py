@@ -12,7 +12,7 @@ from enum import IntEnum
 from pathlib import Path
 from typing import Literal, NoReturn
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 
 _DEFAULT_STATE_DIRECTORY = "/run/resource-agents"

@@ -13,10 +13,10 @@ import time
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib.system_programs import SYSTEM_PATH
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
 from ocf.state_file import head_of, read_state, write_state
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib.cluster_tools import tool_output
-from ocf.lib.system_programs import SYSTEM_PATH, run
+from ocf.lib.run_program import SYSTEM_PATH, run
 from ocf.processes import Process
 
 CONFIGURATION = Path("/sys/kernel/config")

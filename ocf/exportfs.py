@@ -15,11 +15,11 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib.mounts import unescape
-from ocf.lib.system_files import rows
+from ocf.lib.system_config_files import rows
 from ocf.state_file import read_state, write_state
 
 _PROGRAM = "exportfs"

@@ -12,7 +12,7 @@ from signal import SIGHUP, SIGKILL, SIGTERM
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import call_timeouts
-from ocf.lib.system_programs import SYSTEM_PATH
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
 from ocf.state_file import read_state, write_state
 

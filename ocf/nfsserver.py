@@ -17,8 +17,8 @@ from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import nfs_lock_recovery
 from ocf.lib.mounts import mounted_at, read_mounts
 from ocf.lib.nfs_lock_recovery import STATE
+from ocf.lib.run_program import run
 from ocf.lib.system_mounts import boot_devices
-from ocf.lib.system_programs import run
 from ocf.state_file import read_state, write_state
 
 _SERVER, _MOUNTD, _STATD, _TRACKING = "nfs-server.service", "nfs-mountd.service", "rpc-statd.service", "nfsdcld.service"

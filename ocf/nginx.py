@@ -13,8 +13,8 @@ from pathlib import Path
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import web_server
+from ocf.lib.run_program import run
 from ocf.lib.shell_arguments import split_parameter
-from ocf.lib.system_programs import run
 from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ocf.state_file import head_of
 
 _CLOCK_TICK_S = 0.01

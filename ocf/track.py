@@ -24,7 +24,7 @@ from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib.cluster_tools import call_tool
 from ocf.lib.program_output import read_until_exit
-from ocf.lib.system_programs import SYSTEM_PATH
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.state_file import read_state, write_state
 
 _TOOL = "attrd_updater"

@@ -9,8 +9,8 @@ from pathlib import Path
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import iproute
-from ocf.lib.mac_probe import MacProbeResult, Neighbour, probe_mac
 from ocf.lib.netlink import Kernel, KernelInterface
+from ocf.lib.virtual_mac_probe import MacProbeResult, Neighbour, probe_mac
 from ocf.state_file import read_state, write_state
 
 _MAC = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", re.IGNORECASE)

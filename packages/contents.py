@@ -21,7 +21,7 @@ from py_compile import PycInvalidationMode
 
 from host.commands import COMMANDS, WARM_TOOLS
 from host.install import cib_schemas, man_pages
-from host.install.locations import OWN_GRAMMARS, SHARED
+from host.install.installed_paths import OWN_GRAMMARS, SHARED
 from host.install.system_files import mode_of, settings, units
 from ipc.system.linux_distribution import Family
 

@@ -1,6 +1,6 @@
 """Schedule successive versions of a CIB incrementally, skipping the resources that a change cannot affect.
 
-After each run, the settled components are cached (see `pengine.incremental.resource_components`). A component is
+After each run, the settled components are cached (see `pengine.incremental.independent_resource_sets`). A component is
 settled if it needs no actions and produces no notices. The next run skips it unless one of its inputs has changed:
 
 - Its resources, constraints and histories are compared by identity, which `ClusterState.apply` preserves. Its fail
@@ -10,7 +10,7 @@ settled if it needs no actions and produces no notices. The next run skips it un
   still skipped.
 - If node load decided its placement, all other resources must be placed as before.
 - With a placement strategy, each run checks that its nodes still have capacity (see
-  `pengine.incremental.capacity_claims`).
+  `pengine.incremental.utilization_accounting`).
 - A component that depends on the time or on other node attributes is never cached.
 
 Any other change forces a full run. Property tests with random CIBs and changes check that the result always equals that
@@ -24,21 +24,21 @@ from copy import copy
 
 from cib.values.attribute_names import base_name
 from pengine.document.cluster_state import ClusterState, NodeStatus
-from pengine.incremental.capacity_claims import capacity_only_decreases
-from pengine.incremental.component_cache import (
+from pengine.incremental.idle_resource_cache import (
     NodeFacts,
     SettledComponent,
     newly_unavailable_nodes,
     node_facts,
     settled_components,
 )
-from pengine.incremental.resource_components import Components
-from pengine.incremental.settled_resources import may_skip_settled
+from pengine.incremental.independent_resource_sets import Components
+from pengine.incremental.resources_in_desired_state import may_skip_settled
 from pengine.incremental.state_changes import changed_resources, same_configuration, same_global_inputs
+from pengine.incremental.utilization_accounting import capacity_only_decreases
 from pengine.scheduler import Outcome, finish
 from pengine.status.cluster import read_cluster
 from pengine.working_set.cluster_model import Cluster
-from pengine.working_set.partial_clones import PartialClone
+from pengine.working_set.partial_clone_scheduling import PartialClone
 from pengine.working_set.skipped_resources import SkippedResources
 
 _TRIES = 4

@@ -21,11 +21,11 @@ from pengine.document.constraints import ColocationDefinition, LocationDefinitio
 from pengine.explain.multiple_active import multiple_active_notices
 from pengine.explain.unrunnable_resources import unrunnable_notices
 from pengine.graph import Graph
-from pengine.incremental.settled_resources import mark_settled, may_skip_settled
+from pengine.incremental.resources_in_desired_state import mark_settled, may_skip_settled
 from pengine.placement.assignment import add_internal_colocations, assign_resources
 from pengine.placement.colocations import unpack_colocation
 from pengine.placement.locations import apply_node_criteria, unpack_location
-from pengine.placement.surplus_instances import choose_surplus_instances
+from pengine.placement.surplus_clone_instances import choose_surplus_instances
 from pengine.placement.tickets import unpack_ticket
 from pengine.status.cluster import read_cluster
 from pengine.transition.configuration_changes import check_configuration_changes, schedule_removed_cleanups
@@ -47,7 +47,7 @@ from pengine.transition.resource_actions import create_actions
 from pengine.working_set.cluster_model import Cluster, Resource
 from pengine.working_set.constraint_targets import index_history_names
 from pengine.working_set.nodes import apply_node_health
-from pengine.working_set.score_ledger import Ledger
+from pengine.working_set.score_change_log import Ledger
 from pengine.working_set.score_snapshots import PROMOTION, lines_of
 
 _RECURSION_MAX = 200_000

@@ -15,8 +15,8 @@ from cib.patches.apply import apply_patch
 from cib.patches.patch import Patch
 from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element as ChangeableElement
-from cib.values.element_protocol import Element
 from cib.values.version import CibVersion, ConfigurationVersion
+from cib.values.xml_element_interface import Element
 from ipc.lazy_import import on_demand
 from pengine.document.cluster_state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
 from pengine.document.constraints import ConstraintReader, Constraints, ping_bans
@@ -28,9 +28,9 @@ from pengine.document.resources import ResourceReader, ResourceSection
 from pengine.document.status import StatusSectionReader
 
 if TYPE_CHECKING:
-    from cib.upgrade import in_memory
+    from cib.upgrade import in_memory_upgrade
 else:
-    in_memory = on_demand("cib.upgrade.in_memory")
+    in_memory_upgrade = on_demand("cib.upgrade.in_memory_upgrade")
 
 Tags = dict[str, tuple[str, ...]]
 
@@ -158,7 +158,7 @@ def _in_current_schema(root: ChangeableElement) -> tuple[Element, tuple[str, ...
     """Return the CIB converted to the current schema if necessary, and warnings about dropped settings."""
     if not is_legacy_schema(root.get("validate-with", "")):
         return root, ()
-    form = in_memory.upgrade_in_memory(root)
+    form = in_memory_upgrade.upgrade_in_memory(root)
     told = [report.at(0).sentence() for report in form.changes]
     if told:
         told.append("run 'crm configure upgrade' to remove the obsolete settings from the stored configuration")

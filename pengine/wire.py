@@ -15,7 +15,7 @@ from cib.patches.patch import Patch
 from ipc.status_notices import Notices
 from ipc.transport.safe_decoding import msgpack_decoder
 from pengine.causes.incident_events import Cause, Interruption, Result
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 from pengine.graph import Busy, Graph
 
 
@@ -42,7 +42,8 @@ class Schedule(msgspec.Struct, frozen=True, tag="schedule"):
     identify the sender's CIB. The worker refuses the request if its own CIB is older, or has different content for the
     same configuration version.
 
-    `busy` lists the operations in flight. Actions that depend on them are omitted (see `pengine.in_flight_filter`).
+    `busy` lists the operations in flight. Actions that depend on them are omitted (see
+    `pengine.in_flight_action_filter`).
     """
 
     request: int

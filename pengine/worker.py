@@ -18,11 +18,11 @@ from cib.patches.patch import Patch
 from cib.values.version import CibVersion
 from pengine import wire
 from pengine.causes.incident_events import Cause
-from pengine.causes.input_history import Timeline
 from pengine.causes.operation_results import ResultReader
-from pengine.causes.tracing import Tracer
+from pengine.causes.root_cause_tracing import Tracer
+from pengine.causes.scheduler_input_history import Timeline
 from pengine.explain.service_availability import services
-from pengine.in_flight_filter import without_in_flight_conflicts
+from pengine.in_flight_action_filter import without_in_flight_conflicts
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster

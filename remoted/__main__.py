@@ -8,7 +8,7 @@ import sys
 
 from crmd.remote_access.remote_node_certificates import DEFAULT_PORT
 from ipc.files.node_directories import NodeDirectories
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from remoted import crash_cleanup
 from remoted.daemon import run
 

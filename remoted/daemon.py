@@ -17,7 +17,7 @@ from typing import Any, assert_never
 
 from crmd.daemon.cli_server_process import ToolsProcess
 from crmd.daemon.event_loop import boottime_ms
-from crmd.daemon.inspector import Inspector
+from crmd.daemon.health_inspection_runner import Inspector
 from crmd.daemon.remote_node_stream import LinkStream
 from crmd.events import FromExecutor, ToExecutor
 from crmd.log import NoteLog
@@ -34,6 +34,7 @@ from ipc.log.record import Note
 from ipc.log.rotation import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
+from remoted.cli_request_relay import ToolRelay
 from remoted.events import (
     Effect,
     EmptyExecutor,
@@ -53,8 +54,7 @@ from remoted.lease_file import LeaseFile
 from remoted.machine import RemoteMachine
 from remoted.secret_store import SecretStore
 from remoted.tls_listener import IncomingMessage, MemberListener, bind
-from remoted.tool_relay import ToolRelay
-from remoted.trusted_authorities import change_trust
+from remoted.trusted_ca_certificates import change_trust
 
 PROCESS = "remoted"
 LOG = "remoted.log"

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 
 from crmd.daemon.event_loop import boottime_ms
-from heartbeat.realtime import starved_ms
+from heartbeat.realtime_scheduling import starved_ms
 from heartbeat.supervision.supervisor import ATTACH_MS, HANG_MS
 from ipc.pause_aware_timeout import PauseAwareTimeout
 from lrmd.messages import Agents, ListAgents

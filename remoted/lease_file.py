@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 
 from ipc.transport.safe_decoding import from_json
-from lrmd.run_directory import boot_identity
+from lrmd.saved_state_files import boot_identity
 from remoted.lease import NO_LEASE, REVOKED_LEASE, Lease
 
 NAME = "remoted.lease"

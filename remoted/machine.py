@@ -31,6 +31,7 @@ from ipc.log.record import Level, Note
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import OrderStamp, ResourceTable
+from remoted.connection_takeover import prevails
 from remoted.events import (
     VIEW,
     Effect,
@@ -47,7 +48,6 @@ from remoted.events import (
     ToMember,
 )
 from remoted.lease import NO_LEASE, REVOKED_LEASE, Lease, LeaseState
-from remoted.ownership import prevails
 
 LEASE_TIMER = "lease"
 STOP_TIMER = "stop"

@@ -10,8 +10,8 @@ from collections.abc import Generator, Iterable
 from dataclasses import dataclass
 
 from ipc.time_units import Milliseconds
+from stonith.agent_call_queue import describe_end
 from stonith.agent_metadata import MetadataError
-from stonith.agent_runs import describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction, is_same_node
 from stonith.device_registry import DeviceRegistry
 from stonith.events import AgentRan, DevicesChanged, RunAgent

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from ipc.text.fence_agent_errors import fence_agent_error
 from ipc.time_units import Milliseconds
+from stonith.agent_call_queue import DeviceRuns, describe_end
 from stonith.agent_metadata import MetadataError
-from stonith.agent_runs import DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
 from stonith.device_search import DeviceSearch

@@ -1,7 +1,7 @@
 """The fencer's registry of devices, topology levels and agent metadata."""
 
+from stonith.agent_call_queue import describe_end
 from stonith.agent_metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
-from stonith.agent_runs import describe_end
 from stonith.device import AgentAction, Device, FenceAction, HostCheck, TopologyLevel
 from stonith.events import DevicesChanged
 from stonith.fencing_plan import Alternative, alternatives, unfencing

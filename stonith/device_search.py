@@ -1,6 +1,6 @@
 """Find the devices that can fence a target, by querying them once their agents' metadata is known."""
 
-from stonith.agent_runs import DeviceRun, DeviceRuns, describe_end
+from stonith.agent_call_queue import DeviceRun, DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
 from stonith.host_mapping import in_static_list

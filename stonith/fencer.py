@@ -16,8 +16,8 @@ from ipc.log.record import Level as NoteLevel
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
+from stonith.agent_call_queue import DeviceRun, DeviceRuns, describe_end
 from stonith.agent_metadata import MetadataError
-from stonith.agent_runs import DeviceRun, DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Chance, Device, FenceAction, is_same_node
 from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry

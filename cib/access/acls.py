@@ -14,12 +14,12 @@ from collections.abc import Iterator
 
 import msgspec
 
-from cib.access.element_rights import NOTHING as NOTHING
-from cib.access.element_rights import Mark, Marks, rights_by, rights_in
-from cib.access.element_rights import Rights as Rights
-from cib.access.hidden_references import deny_references
-from cib.access.readable_copy import ReadableCopy
-from cib.access.rights_summary import STATUS, Part
+from cib.access.acl_filtered_copy import ReadableCopy
+from cib.access.element_permissions import NOTHING as NOTHING
+from cib.access.element_permissions import Mark, Marks, rights_by, rights_in
+from cib.access.element_permissions import Rights as Rights
+from cib.access.hide_denied_references import deny_references
+from cib.access.user_permission_summary import STATUS, Part
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.errors import AccessDeniedError

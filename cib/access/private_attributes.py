@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cib.access.acls import Access, Subject, acls_apply
-from cib.access.element_rights import NOTHING, Rights
+from cib.access.element_permissions import NOTHING, Rights
 from cib.document import Document
 from cib.tree.xml import Element, add_element
 from cib.values.attribute_names import attribute_id

@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Bundles".
 
 from __future__ import annotations
 
-from cib.catalogue.setting import Setting
+from cib.catalogue.option_definition import Setting
 
 _RUNTIME = (
     Setting("image", "string", "", "Names the container image, which must be present on every node"),

@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Cluster options".
 
 from __future__ import annotations
 
-from cib.catalogue.setting import Setting, by_name, without_effect
+from cib.catalogue.option_definition import Setting, by_name, without_effect
 
 _NO_ANSWER = "an unresponsive node is removed from the membership"
 _ONE_SERIES = "pe-input-series-max applies to all scheduler inputs"

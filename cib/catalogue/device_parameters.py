@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Special Meta-Attributes for Fencing Resources".
 
 from __future__ import annotations
 
-from cib.catalogue.setting import Setting
+from cib.catalogue.option_definition import Setting
 
 _ACTIONS = dict.fromkeys(("reboot", "off", "on"), "60s") | dict.fromkeys(("list", "monitor", "status"), "20s")
 """The default timeout of each fence agent action."""

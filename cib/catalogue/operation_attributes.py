@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Operation properties".
 
 from __future__ import annotations
 
-from cib.catalogue.setting import Setting
+from cib.catalogue.option_definition import Setting
 
 OPERATION_ATTRIBUTES = (
     Setting("interval", "duration", "0", "Sets how often the operation repeats (0 means that it does not repeat)"),

@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Resource meta-attributes", "Clones".
 
 from __future__ import annotations
 
-from cib.catalogue.setting import Setting, by_name, without_effect
+from cib.catalogue.option_definition import Setting, by_name, without_effect
 
 RESOURCE_META = (
     Setting("allow-migrate", "boolean", "false", "Moves the resource by live migration, if its agent supports that"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 
-from cib.catalogue.setting import Setting
+from cib.catalogue.option_definition import Setting
 from cib.values.scalars import ValueFormatError, parse_boolean, parse_interval_ms, parse_score
 
 _BY_PARSER: dict[str, Callable[[str], object]] = {

@@ -8,8 +8,8 @@ from cib.configuration import ClusterOptions, fenceable_nodes
 from cib.document import Document
 from cib.tree.location_constraints import node_locations
 from cib.tree.xml import Element
-from cib.values.reports import Report
 from cib.values.scalars import add_scores, boolean_or, leading_integer, score_or
+from cib.values.validation_reports import Report
 
 _MOUNT_OPTIONS = ("-v", "--volume", "--mount")
 

@@ -8,7 +8,7 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.operation_attributes import NO_DEFAULTS
 from cib.catalogue.resource_meta import META_BY_NAME
 from cib.tree.xml import Element
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 
 _OF_CLUSTER = {name: option.ignored for name, option in OPTION_BY_NAME.items()}
 _OF_RESOURCES = {name: meta.ignored for name, meta in META_BY_NAME.items()}

@@ -16,9 +16,9 @@ import struct
 
 import msgspec
 
-from cib.disk.files import Files
+from cib.disk.file_operations import Files
 from cib.document import pretty_printed
-from cib.replication.history import HistoryPoint
+from cib.replication.version_history import HistoryPoint
 from ipc.transport.safe_decoding import from_msgpack
 
 JOURNAL = "cib.journal"

@@ -15,12 +15,12 @@ import msgspec
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import Validator
-from cib.replication.history import HistoryPoint, extend, history_ending_at, start
+from cib.replication.version_history import HistoryPoint, extend, history_ending_at, start
 from cib.tree.source_positions import located
 from cib.tree.xml import elements, name_of
 from cib.values.parameter_digests import WITH_REMOTE_NODES
-from cib.values.reports import Report
 from cib.values.scalars import compare_versions
+from cib.values.validation_reports import Report
 from cib.values.version import CibVersion
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json

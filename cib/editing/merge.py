@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from cib.document import Document
-from cib.editing.targets import detached
+from cib.editing.request_targets import detached
 from cib.tree.xml import Element, is_comment, name_of
 from cib.values.scalars import add_scores, format_score, score_or
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import copy
 
 from cib.document import Document
-from cib.editing.targets import section_of
+from cib.editing.request_targets import section_of
 from cib.errors import NotFoundError
 from cib.requests import Request
 from cib.tree.xml import Element, add_element, is_comment, new_element, select, select_elements, serialise, shell_of

@@ -11,7 +11,7 @@ from cib.tree.digest import filtered_digest
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, is_comment
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 
 def apply_patch(tree: Tree, patch: Patch, *, with_digest: bool = True) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 
-from cib.patches.from_journal import modification
+from cib.patches.from_undo_journal import modification
 from cib.patches.patch import Attributes, Change, Create, Delete, Modify, Move
 from cib.tree.elements import AttributesChanged, Inserted, Tree, attributes_of
 from cib.tree.xml import Element, is_comment, name_of, path_step, serialise
@@ -27,7 +27,7 @@ def compare(before: Element, after: Element, unchanged: Element | None = None) -
 def compare_by_journal(before: Element, tree: Tree) -> tuple[Change, ...]:
     """Return the changes from `before` to `tree`, an edited copy, comparing only the elements in the undo journal.
 
-    Unlike `cib.patches.from_journal.changes_of`, this reduces a replaced element to its actual differences.
+    Unlike `cib.patches.from_undo_journal.changes_of`, this reduces a replaced element to its actual differences.
     """
     return _JournalComparison(Touched(tree)).changes(before, tree.root)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.errors import CibError, PatchError
 from cib.patches.apply import apply_changes, check_versions
-from cib.patches.format1 import apply_format1, is_format1, versions_of
+from cib.patches.legacy_v1_format import apply_format1, is_format1, versions_of
 from cib.patches.patch import Patch
 from cib.tree.digest import filtered_digest
 from cib.tree.elements import Tree

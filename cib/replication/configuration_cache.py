@@ -12,7 +12,7 @@ from cib.schema import conforms
 from cib.tree.digest import canonical, configuration_digest
 from cib.tree.schema_versions import NONE, schema_names, version_of
 from cib.tree.xml import Element, is_comment, parse, serialise, shell_of, shell_text
-from cib.validation.integrity import names_in, version_problems
+from cib.validation.id_integrity import names_in, version_problems
 
 _LISTS = frozenset({"resources", "constraints"})
 """Sections that every schema version defines as lists, so that each child can be validated alone.

@@ -14,8 +14,8 @@ from cib.replica_messages import Forward, Settled
 from cib.replication.acknowledgement import Acknowledgements
 from cib.replication.configuration_cache import ConfigurationParts
 from cib.replication.events import RoleChanged
-from cib.replication.history import HistoryPoint, WriteId
 from cib.replication.replica_state import ReplicaSettings, ReplicaState
+from cib.replication.version_history import HistoryPoint, WriteId
 from cib.replication.write_batch import Batch
 from cib.requests import Write
 

@@ -8,8 +8,8 @@ import msgspec
 
 from cib.patches.patch import Patch
 from cib.replica_messages import Outcome, ReplicaMessage, Settled
-from cib.replication.background_work import BackgroundResult, BackgroundWork
-from cib.replication.history import HistoryPoint
+from cib.replication.background_validation import BackgroundResult, BackgroundWork
+from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
 from ipc.log.record import Note
@@ -87,7 +87,8 @@ class PersistFailed(msgspec.Struct, frozen=True, tag=True):
 
 
 class Adopt(msgspec.Struct, frozen=True, tag=True):
-    """Event: replace the local document with the one chosen during a join (see `cib.replication.history.choose`).
+    """Event: replace the local document with the one chosen during a join (see
+    `cib.replication.version_history.choose`).
 
     A diverged local document is saved as a conflicting copy. The reply is `AdoptionEnded`, unless `RoleChanged` arrives
     first.

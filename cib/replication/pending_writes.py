@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from cib.replica_messages import Forward
 from cib.replication.events import ClientWrite
-from cib.replication.history import WriteId
+from cib.replication.version_history import WriteId
 from ipc.time_units import Milliseconds
 
 OUTSTANDING_MAX = 1024

@@ -11,7 +11,7 @@ from cib.patches.apply import apply_patch
 from cib.replica_messages import Settled, Update
 from cib.replication.configuration_cache import ConfigurationParts
 from cib.replication.events import Adopted, Diverged
-from cib.replication.history import RECENT_MAX, HistoryPoint, Relation, WriteId, at_version, extend, relation
+from cib.replication.version_history import RECENT_MAX, HistoryPoint, Relation, WriteId, at_version, extend, relation
 from cib.tree.elements import attributes_of
 from cib.values.version import CibVersion
 from ipc.log.record import Note

@@ -12,15 +12,15 @@ from cib.configuration import voters
 from cib.document import Document
 from cib.errors import CibError, InvalidRequestError, NoQuorumError, NotKeptError
 from cib.operations import Origin, perform, seal
-from cib.patches.from_journal import modification
+from cib.patches.from_undo_journal import modification
 from cib.patches.patch import Change, Create, Patch
 from cib.replica_messages import Forward, Settled
 from cib.replication.acknowledgement import is_write_quorum, vote_change_problem
-from cib.replication.background_work import Tried
+from cib.replication.background_validation import Tried
 from cib.replication.events import RoleChanged
 from cib.replication.replica_state import ReplicaSettings, ReplicaState
 from cib.tree.elements import Attributes, attributes_of
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from cib.values.version import CibVersion
 from ipc.size_limits import CONFIGURATION_VARIABLE
 
@@ -39,7 +39,9 @@ class AcceptedWrite(msgspec.Struct, frozen=True):
 
 
 class NeedsBackgroundValidation(CibError):
-    """Raised when the result of a write is too large to validate inline (see `cib.replication.background_work`)."""
+    """Raised when the result of a write is too large to validate inline (see
+    `cib.replication.background_validation`).
+    """
 
     def __init__(self) -> None:
         super().__init__("the configuration must be validated in the background because of its size")

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from cib.values.element_protocol import Element
 from cib.values.scalars import score_or
+from cib.values.xml_element_interface import Element
 
 SetKind = str
 BOOTSTRAP_OPTIONS = "cib-bootstrap-options"

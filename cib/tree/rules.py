@@ -6,7 +6,6 @@ from collections.abc import Callable
 from datetime import UTC, tzinfo
 
 from cib.values.dates import DatePattern, Duration, add_duration, is_time_alone, parse_moment
-from cib.values.element_protocol import Element
 from cib.values.rules import (
     Condition,
     DateCondition,
@@ -16,7 +15,8 @@ from cib.values.rules import (
     Rule,
 )
 from cib.values.scalars import ValueFormatError, interval_ms_or, leading_integer, parse_score, whole_number
-from ipc.text.integers import is_number
+from cib.values.xml_element_interface import Element
+from ipc.text.integer_parsing import is_number
 
 _NODE_OPERATIONS = frozenset({"defined", "not_defined", "eq", "ne", "lt", "lte", "gt", "gte"})
 _NODE_TYPES = frozenset({"string", "integer", "number", "version"})

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 Version = tuple[int, int]
 

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable
 
 from cib.tree.xml import Element, encoding_of, name_of
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 
 _MARKUP = re.compile(
     r"<!--.*?-->|<!\[CDATA\[.*?\]\]>|<\?.*?\?>|</[^>]*>"

@@ -15,8 +15,8 @@ from lxml import etree
 
 from cib.errors import InvalidRequestError, ParseError
 from cib.tree.xpath_cost import CostGuard, CostlyExpression, is_costly
-from cib.values.element_protocol import described as described
-from cib.values.element_protocol import name_of as name_of  # Re-exported.
+from cib.values.xml_element_interface import described as described
+from cib.values.xml_element_interface import name_of as name_of  # Re-exported.
 from ipc.size_limits import LARGEST_MIB, MIB
 
 Element: TypeAlias = etree._Element  # noqa: SLF001 - lxml has no public name for the type of its elements

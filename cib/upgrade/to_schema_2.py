@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, elements, name_of, new_element
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 
 _KINDS = ("read", "write", "deny")
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterator
 
-from cib.catalogue.former_names import (
+from cib.catalogue.legacy_option_names import (
     CLUSTER_NAMES,
     DROPPED_CLUSTER_OPTIONS,
     FORMER_STACKS,
@@ -21,8 +21,8 @@ from cib.catalogue.former_names import (
     fencing_parameter,
 )
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
-from cib.upgrade.reports import UpgradeReports
-from cib.values.reports import Report
+from cib.upgrade.upgrade_warnings import UpgradeReports
+from cib.values.validation_reports import Report
 
 _SETS = ("cluster_property_set", "instance_attributes", "meta_attributes")
 _COPY, _INSIDE, _NEW = "_cibtr-2_", "__cibtr-2_", "_2TO3_"

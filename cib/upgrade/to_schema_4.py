@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import copy
 
-from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
+from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
-from cib.upgrade.reports import UpgradeReports
-from cib.values.reports import Report
+from cib.upgrade.upgrade_warnings import UpgradeReports
 from cib.values.scalars import ValueFormatError, parse_score
+from cib.values.validation_reports import Report
 
 PREFIX = "pcmk__3_10_upgrade-"
 """The prefix of the ids that the upgrade generates."""

@@ -8,7 +8,7 @@ from re import fullmatch
 
 import schemas
 from cib.tree.xml import Element, parse_bundled
-from cib.validation.patterns import (
+from cib.validation.relax_ng_patterns import (
     EMPTY,
     NOT_ALLOWED,
     TEXT,

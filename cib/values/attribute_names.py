@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 VERSION_ATTRIBUTES = ("admin_epoch", "epoch", "num_updates")
 """The attributes of `cib` that hold its version, most significant first."""

@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 SIZE_MAX = 1000
 """The maximum size of an expression with repetitions expanded. `a{1,100}` counts `a` 100 times."""

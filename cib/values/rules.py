@@ -15,7 +15,7 @@ import msgspec
 
 from cib.values.dates import DatePattern, Duration, add_duration, compare_with_pattern, parse_moment
 from cib.values.scalars import compare_versions, leading_integer, leading_number
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 
 class NodeCondition(msgspec.Struct):

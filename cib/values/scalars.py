@@ -8,7 +8,7 @@ Source: Pacemaker Explained, "Scores", "Boolean values", "Durations and interval
 
 from __future__ import annotations
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 INFINITY = 1_000_000
 """The score that means "always"; its negative means "never"."""

@@ -7,7 +7,7 @@ from functools import partial
 from cib.access.acls import Subject
 from cib.configuration import cluster_options
 from cib.document import Document
-from console.actions.configuration_backend import WithoutStatus
+from console.actions.cib_without_status import WithoutStatus
 from console.actions.definitions import ActionDefinition, Order, ProgressCallback
 from manage.actions.acl_roles import (
     ALL,
@@ -19,8 +19,8 @@ from manage.actions.acl_roles import (
     remove_user_acl,
     role_of,
 )
-from manage.actions.editing import edit, set_property
-from manage.backend import Backend
+from manage.actions.edit_configuration import edit, set_property
+from manage.cib_backend import Backend
 
 _COMMAND = "crm cluster remote role"
 _OFF = "ACLs are disabled, so all users have full access. This change takes effect when you enable ACLs."

@@ -19,18 +19,18 @@ from console.actions.definitions import ActionDefinition, Order, ProgressCallbac
 from console.actions.dry_run import MemoryBackend
 from console.actions.execution import UNDO_JOB as UNDO_JOB  # re-exported
 from console.actions.execution import run_job
-from console.actions.jobs import DONE as DONE
-from console.actions.jobs import FAILED as FAILED
-from console.actions.jobs import WORKING as WORKING
-from console.actions.jobs import Job as Job
-from console.actions.jobs import Jobs
+from console.actions.job_records import DONE as DONE
+from console.actions.job_records import FAILED as FAILED
+from console.actions.job_records import WORKING as WORKING
+from console.actions.job_records import Job as Job
+from console.actions.job_records import Jobs
 from console.actions.preview import Preview, preview, unsimulated_preview
-from console.snapshot import Snapshot
+from console.cluster_snapshot import Snapshot
 from ipc import exit_codes
 from manage.actions.undo import revert_change
-from manage.backend import Backend
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 
 AT_ONCE_MAX = 16
 """The maximum number of jobs that run concurrently. Further jobs wait."""

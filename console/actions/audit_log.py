@@ -10,8 +10,8 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from console.actions.jobs import DONE, Job
-from crmd.requester import one_line
+from console.actions.job_records import DONE, Job
+from crmd.request_origin import one_line
 from ipc.log.record import Note, render
 
 EVENT = "console.did"

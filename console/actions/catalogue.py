@@ -9,9 +9,9 @@ from console.actions.definitions import ActionDefinition as ActionDefinition  # 
 from console.actions.definitions import Order as Order
 from console.actions.definitions import ProgressCallback as ProgressCallback
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
-from manage.common.remedy import Remedy
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.suggested_fix import Remedy
+from manage.common.tool_error import Failure
 
 KINDS = resource_actions.KINDS | node_actions.KINDS | cluster_actions.KINDS | acl_actions.KINDS
 _ALSO = {"crm maintenance off": "resource.ready", "crm maintenance on": "resource.maintenance"}

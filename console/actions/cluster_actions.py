@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from functools import partial
 
-from console.actions.configuration_backend import WithoutStatus
+from console.actions.cib_without_status import WithoutStatus
 from console.actions.definitions import ActionDefinition, Order, ProgressCallback
 from console.actions.dry_run import MemoryBackend
 from ipc import exit_codes
-from manage.actions.editing import ActionError, read_copy, set_property
+from manage.actions.edit_configuration import ActionError, read_copy, set_property
 from manage.actions.fence_device_checks import check_all_devices
 from manage.actions.tickets import change_ticket
-from manage.backend import Backend
-from manage.common.language_errors import did_you_mean
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.tickets import SWITCHES, tickets
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from console.actions.dry_run import MemoryBackend
-from manage.backend import Backend
+from manage.cib_backend import Backend
 
 
 class Order(Struct, frozen=True):

@@ -11,7 +11,7 @@ from cib.requests import Request, Write
 from cib.schema import validate
 from crmd.client import Client
 from ipc import exit_codes
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
 
 
 class MemoryBackend(Backend):

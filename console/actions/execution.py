@@ -11,16 +11,16 @@ from cib.requests import Request
 from cib.tree.xml import parse_xml
 from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
-from console.actions.jobs import DONE, FAILED, Change, Job
+from console.actions.job_records import DONE, FAILED, Change, Job
 from crmd.client import Client, ClientError
 from ipc import exit_codes
-from manage.actions.change_outcome import StateBeforeChange, outcome
+from manage.actions.change_result_summary import StateBeforeChange, outcome
 from manage.actions.wait_idle import PendingActions, wait_until_idle
-from manage.backend import Backend
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
-from manage.configuration.plan import explanation_of
+from manage.configuration.predicted_actions import explanation_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.acl_filtered import with_membership
 from manage.status.model import ClusterStatus, ResourceView

@@ -17,10 +17,10 @@ from typing import Generic, NoReturn, TypeVar
 
 import msgspec
 
-from console.page_thread import PageThread
+from console.page_render_thread import PageThread
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 
 Result = TypeVar("Result")
 PROCESSOR_S_MAX = 80

@@ -6,17 +6,17 @@ from collections.abc import Callable
 from functools import partial
 
 from cib.document import Document
-from console.actions.configuration_backend import WithoutStatus
+from console.actions.cib_without_status import WithoutStatus
 from console.actions.definitions import ActionDefinition, Order, ProgressCallback
 from console.actions.dry_run import MemoryBackend
 from crmd.client import Client, ClientError
-from manage.actions.editing import ActionError, read_copy
+from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.fence_node import fence_now
 from manage.actions.nodes import change_attribute, end_standby, node_element
 from manage.actions.wait_idle import wait_until_idle
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
+from manage.simulation.editable_status import StatusCopy
 from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
-from manage.simulation.status_copy import StatusCopy
 from manage.status.queries import node_is_online
 
 

@@ -13,15 +13,15 @@ from console.actions.catalogue import command_of, danger_warning, title_of
 from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
 from console.actions.node_actions import FENCING_ACTIONS
-from console.snapshot import Snapshot
+from console.cluster_snapshot import Snapshot
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
-from manage.configuration.removed_while_running import not_configured, predict_removal
+from manage.configuration.running_resource_removal import not_configured, predict_removal
 from manage.configuration.sections import primitives
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.simulation.status_copy import StatusCopy
+from manage.simulation.editable_status import StatusCopy
 from manage.simulation.transition_steps import PlannedStep
 from manage.simulation.unfenceable_nodes import out_of_reach
 from manage.text_diff import differences

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from functools import partial
 
-from console.actions.configuration_backend import WithoutStatus
+from console.actions.cib_without_status import WithoutStatus
 from console.actions.definitions import ActionDefinition, Order, ProgressCallback
 from console.actions.dry_run import MemoryBackend
 from crmd.client import ClientError
 from manage.actions.cleanup_targets import check_resource
-from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.failure_cleanup import clean_up_failures
 from manage.actions.move_and_ban import Constrained, ban_from_node, check_move, finish_move, move
 from manage.actions.move_constraints import clear
 from manage.actions.resource_parameters import find_resource, set_meta_of
 from manage.actions.resource_roles import find_unmanaged, set_promotion
-from manage.actions.safe_restart import restart_with_expiring_ban
-from manage.backend import Backend, BackendError
+from manage.actions.restart_with_ban import restart_with_expiring_ban
+from manage.cib_backend import Backend, BackendError
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.reader import read_status
 

@@ -9,12 +9,12 @@ from msgspec.structs import replace
 
 from cib.tree.xml import Element
 from cib.values.scalars import is_name
-from console.drafts.agents import agent_named
-from console.drafts.constraints import constraint_parts
-from console.drafts.fields import Field, FieldGroup
+from console.drafts.agent_metadata import agent_named
+from console.drafts.constraint_forms import constraint_parts
+from console.drafts.delete_and_revert import remove
+from console.drafts.form_fields import Field, FieldGroup
 from console.drafts.forms import MetadataLookup, filled, form_of, parse_element
-from console.drafts.removing import remove
-from console.drafts.resources import free_name, new_primitive
+from console.drafts.resource_forms import free_name, new_primitive
 from console.drafts.text_editing import (
     add_lines,
     lines_of,
@@ -25,13 +25,13 @@ from console.drafts.text_editing import (
     xml_of_object,
 )
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.tool_error import Failure
 from manage.configuration.comments import comment_lines
 from manage.configuration.load_objects import replace_objects
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import (
+from manage.language.parsed_objects import (
     AttributeSet,
     Colocation,
     ConfigurationObject,

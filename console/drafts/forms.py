@@ -7,15 +7,15 @@ from collections.abc import Callable, Mapping
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import RESOURCE_META
-from cib.catalogue.setting import Setting
 from cib.tree.xml import Element
-from console.drafts.constraints import constraint_parts, filled_constraint, is_simple
-from console.drafts.fields import Field, FieldGroup, given_values, set_part, setting_problem, with_values
-from console.drafts.resources import container_parts, filled_container, filled_primitive, primitive_parts
+from console.drafts.constraint_forms import constraint_parts, filled_constraint, is_simple
+from console.drafts.form_fields import Field, FieldGroup, given_values, set_part, setting_problem, with_values
+from console.drafts.resource_forms import container_parts, filled_container, filled_primitive, primitive_parts
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import (
+from manage.language.parsed_objects import (
     AgentSpec,
     AttributeSet,
     Colocation,

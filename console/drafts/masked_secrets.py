@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, children, descendants
-from cib.values.reports import Report
-from manage.configuration.masked_values import unmask
+from cib.values.validation_reports import Report
+from manage.configuration.masked_secrets import unmask
 from manage.configuration.sections import RESOURCES, kind_of, object_id
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import MASK

@@ -5,13 +5,13 @@ from __future__ import annotations
 import time
 
 from console.actions.catalogue import ActionDefinition, Order, ProgressCallback
-from console.actions.configuration_backend import WithoutStatus
+from console.actions.cib_without_status import WithoutStatus
 from console.actions.dry_run import MemoryBackend
 from console.drafts.draft import Draft, DraftStage, copy_of
 from console.drafts.masked_secrets import masks_left
 from ipc import exit_codes
-from manage.backend import Backend
-from manage.common.failure import Failure
+from manage.cib_backend import Backend
+from manage.common.tool_error import Failure
 from manage.configuration.commit import Conflict, commit
 
 APPLY = "draft.apply"

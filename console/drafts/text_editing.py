@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text
+from console.drafts.delete_and_revert import in_its_section
 from console.drafts.masked_secrets import unmasked
-from console.drafts.removing import in_its_section
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.tool_error import Failure
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects, replace_objects
-from manage.configuration.object_order import as_loaded
+from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.sections import objects_in
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import ConfigurationObject, RawXml
+from manage.language.parsed_objects import ConfigurationObject, RawXml
 from manage.language.secret_values import without_secrets
 
 SOURCE = "text"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.tree.xml import children, descendants
-from cib.values.reports import Report
-from console.drafts.agents import KnownAgents
+from cib.values.validation_reports import Report
+from console.drafts.agent_metadata import KnownAgents
 from console.drafts.draft import DraftedConfiguration
 from console.drafts.forms import agent_of, parse_element
 from console.drafts.masked_secrets import masks_left
@@ -15,7 +15,7 @@ from manage.configuration.precommit_checks import problems
 from manage.configuration.resources_check import check_for_cluster, check_for_file, missing_monitors
 from manage.configuration.sections import RESOURCES, object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import AgentSpec
+from manage.language.parsed_objects import AgentSpec
 
 
 class DraftProblem(Struct, frozen=True):

@@ -7,15 +7,15 @@ from itertools import groupby
 
 from msgspec import Struct
 
-from cib.catalogue.setting import Setting
+from cib.catalogue.option_definition import Setting
 from cib.configuration import fenceable_nodes
 from cib.tree.xml import descendants
-from console.drafts.fields import Field, FieldGroup, field_of
+from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
 from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions
 from manage.agents.metadata import AgentMetadata
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
 from manage.configuration.properties import property_value
 from manage.configuration.working_copy import WorkingCopy

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from typing import TypeVar, cast
 
-from manage.history.stored_file import StoredFile
+from manage.history.log_file_handle import StoredFile
 
 Value = TypeVar("Value")
 VALUES_MAX = 5000

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from console.history.node_archive import Missing, NodeArchive
+from console.history.node_history_files import Missing, NodeArchive
 from console.history.node_log import read_entries
 from manage.history.log_filters import is_notable
-from manage.report.masking import Masking
+from manage.report.secret_masking import Masking
 
 LINES_MAX = 1000
 

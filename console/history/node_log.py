@@ -6,10 +6,10 @@ from heapq import merge
 
 from msgspec.structs import replace
 
-from console.history.node_archive import Missing, NodeArchive
+from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.history.log_window import WINDOW_BYTES, Window, read_window
+from manage.common.tool_error import Failure
+from manage.history.newest_log_entries import WINDOW_BYTES, Window, read_window
 
 
 def read_entries(

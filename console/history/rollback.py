@@ -9,13 +9,13 @@ from msgspec import Struct
 
 from cib.errors import CibError
 from console.actions.catalogue import ActionDefinition, Order, ProgressCallback
-from console.actions.configuration_backend import WithoutStatus
-from console.history.versions import Version
+from console.actions.cib_without_status import WithoutStatus
+from console.history.configuration_versions import Version
 from ipc import exit_codes
-from manage.actions.editing import read_copy
+from manage.actions.edit_configuration import read_copy
 from manage.actions.undo import conflicting_names, revert_change, undo_conflicts, with_current_secrets
-from manage.backend import Backend
-from manage.common.failure import Failure
+from manage.cib_backend import Backend
+from manage.common.tool_error import Failure
 from manage.configuration.archived_versions import load_configuration_from
 from manage.configuration.commit import commit
 from manage.language.secret_values import MASK

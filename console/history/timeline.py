@@ -10,18 +10,18 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from console.history.cache import FileCache
-from console.history.node_archive import Missing, NodeArchive
+from console.history.configuration_versions import Version, all_versions, versions_of
+from console.history.node_history_files import Missing, NodeArchive
 from console.history.node_log import read_entries
-from console.history.snapshots import plan_summary
-from console.history.versions import Version, all_versions, versions_of
+from console.history.past_cluster_states import plan_summary
 from manage.common.compression import plain_name
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.history.log_entry import LogEntry
-from manage.history.log_window import Window, entries_after
+from manage.history.newest_log_entries import Window, entries_after
 from manage.history.timeline import Happening, Kind
 from manage.history.timeline import merge_timelines as joined
 from manage.history.timeline_builder import build_timeline
-from manage.report.masking import Masking
+from manage.report.secret_masking import Masking
 
 AFTER_S = 600.0
 """How far past the time range the log is searched for the end of a transition."""

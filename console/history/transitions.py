@@ -6,19 +6,19 @@ import re
 
 from msgspec import Struct
 
-from cib.disk.archive_listing import HEAD_BYTES, head_of
+from cib.disk.archived_versions import HEAD_BYTES, head_of
 from cib.errors import CibError
 from console.history.cache import FileCache
-from console.history.node_archive import Missing, NodeArchive
-from console.history.snapshots import snapshot_of
+from console.history.configuration_versions import number_of
+from console.history.node_history_files import Missing, NodeArchive
+from console.history.past_cluster_states import snapshot_of
 from console.history.timeline import TimelineFilter, merge_timelines, node_timeline
-from console.history.versions import number_of
 from ipc import exit_codes
 from manage.common.compression import plain_name
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 from manage.history.cib_versions import changes_between, configuration_in, read_document
-from manage.history.stored_file import StoredFile
+from manage.history.log_file_handle import StoredFile
 from manage.history.timeline import Happening, Kind
 from manage.simulation.transition_steps import plan
 

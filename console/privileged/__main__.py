@@ -14,7 +14,7 @@ import socket
 import sys
 from contextlib import suppress
 
-from console.privileged.process import PrivilegedProcess, log_note
+from console.privileged.main_loop import PrivilegedProcess, log_note
 from console.privileged.web_settings import WebSettings, path_of, peer_of, proxy_of
 from crmd.remote_access.credential_files import UnusableFile
 from ipc.files.node_directories import NodeDirectories

@@ -12,7 +12,7 @@ from contextlib import suppress
 import msgspec
 
 from console.privileged.accounts import Certificate
-from console.privileged.connections import Connections
+from console.privileged.controller_connections import Connections
 from console.privileged.logins import SessionManager
 from console.privileged.messages import (
     BYTES_MAX,
@@ -30,7 +30,7 @@ from console.privileged.messages import (
 )
 from console.privileged.session_requests import SessionRequestHandler
 from crmd.remote_access.credential_files import CA
-from crmd.remote_access.limits import AddressLimits, block_of
+from crmd.remote_access.login_limits import AddressLimits, block_of
 from crmd.remote_access.session import WRONG_LOGIN_PAUSE_S, PasswordCheck
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rate_limit import RateLimitedLog

@@ -10,12 +10,12 @@ from typing import NamedTuple
 import msgspec
 
 from cib.access.acls import EXEMPT, Subject, access_for
-from cib.disk.files import Files
+from cib.disk.file_operations import Files
 from cib.disk.journal import Journal
 from cib.document import Document
 from cib.errors import CibError
 from console.privileged.accounts import Certificate, SessionTracker, register_of
-from console.privileged.connections import Connections
+from console.privileged.controller_connections import Connections
 from console.privileged.logins import SessionManager, is_of_token
 from console.privileged.messages import (
     Answer,
@@ -32,7 +32,7 @@ from console.privileged.messages import (
     Refused,
     Switch,
 )
-from console.privileged.root_files import NoSuchFile, RootFiles, in_memory
+from console.privileged.root_only_file_access import NoSuchFile, RootFiles, in_memory
 from console.privileged.sessions import LoginSession
 from crmd.client import Client
 from crmd.client_errors import ClientError

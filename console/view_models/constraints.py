@@ -5,9 +5,9 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.tree.xml import Element
-from console.snapshot import Snapshot
+from console.cluster_snapshot import Snapshot
 from manage.actions.move_constraints import leftovers
-from manage.configuration.references import constraints_of
+from manage.configuration.resource_references import constraints_of
 from manage.configuration.sections import kind_of
 from manage.configuration.show import text_of
 

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
 from console.actions.definitions import Order
-from console.snapshot import Snapshot
-from console.view_models.buttons import Choice, choices
-from console.view_models.findings import Trouble, problems_of
+from console.cluster_snapshot import Snapshot
+from console.view_models.action_buttons import Choice, choices
+from console.view_models.health_findings import Trouble, problems_of
 from console.view_models.resources import Row, failures_by_resource, row_of
 from crmd.recorded.fencer_adapter import devices_of
 from manage.configuration.fencing_check import fencing_device_sets

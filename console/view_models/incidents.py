@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from console.snapshot import Snapshot
-from console.view_models.findings import OFF
+from console.cluster_snapshot import Snapshot
+from console.view_models.health_findings import OFF
 from crmd.incidents.records import Incident
 from manage.history.incidents import Availability, Incidents, availability, describe_incident, format_bounds
 from manage.history.transition_summary import listed
-from manage.status.finding import RISK, WRONG
+from manage.status.health_finding import RISK, WRONG
 from pengine.causes.incident_events import Occurrence
 
 INCIDENTS_MAX = 200

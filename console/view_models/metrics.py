@@ -16,16 +16,16 @@ import msgspec
 from cib.document import Document
 from cib.tree.location_constraints import node_locations
 from cib.values.scalars import INFINITY, score_or
-from console.document_source import ConnectionStatus
-from console.snapshot import Snapshot
+from console.cib_source import ConnectionStatus
+from console.cluster_snapshot import Snapshot
 from crmd.messages import Disks
 from heartbeat.messages import Status
-from host.health.links import rings, votes_needed
+from host.health.link_status import rings, votes_needed
 from ipc.transport.safe_decoding import from_json
-from manage.status.checks import RESULTS, check_results
-from manage.status.finding import WELL
+from manage.status.health_check_results import RESULTS, check_results
+from manage.status.health_finding import WELL
 from manage.status.model import ClusterStatus, ResourceView
-from pengine.explain.service_types import STATES
+from pengine.explain.availability_types import STATES
 
 TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _KINDS = {"cluster": "member"}

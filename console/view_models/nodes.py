@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from console.snapshot import Snapshot
-from console.view_models.buttons import Choice, choices, for_node
-from console.view_models.findings import BUSY, OFF, Trouble, health
+from console.cluster_snapshot import Snapshot
+from console.view_models.action_buttons import Choice, choices, for_node
+from console.view_models.health_findings import BUSY, OFF, Trouble, health
 from console.view_models.resources import Row, failures_by_resource, row_of
 from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import fencing_device_sets
 from manage.language.secret_values import shown
-from manage.status.finding import RISK, WELL, WRONG
+from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, NodeView
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.configuration import cluster_options
-from console.snapshot import Snapshot
-from console.view_models.buttons import Choice, choices, for_cluster
-from console.view_models.findings import health
+from console.cluster_snapshot import Snapshot
+from console.view_models.action_buttons import Choice, choices, for_cluster
+from console.view_models.health_findings import health
 from console.view_models.permitted_actions import why_not_configured
-from manage.status.finding import WRONG
+from manage.status.health_finding import WRONG
 from manage.status.model import UNKNOWN
 from manage.status.pending_actions import describe_pending
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from cib.access.acls import Subject, may_change_status
-from cib.access.rights_summary import CONSTRAINTS, OPTIONS, STATUS
+from cib.access.user_permission_summary import CONSTRAINTS, OPTIONS, STATUS
 from console.actions.definitions import Order
 from console.actions.node_actions import FENCING_ACTIONS
-from console.snapshot import Snapshot
+from console.cluster_snapshot import Snapshot
 
 OPERATING = frozenset(
     {

@@ -7,15 +7,15 @@ from msgspec import Struct
 from cib.tree.xml import Element, parent_of
 from cib.values.attribute_names import base_name
 from cib.values.scalars import format_score
-from console.snapshot import Snapshot
-from console.view_models.buttons import Choice, choices, for_resource
+from console.cluster_snapshot import Snapshot
+from console.view_models.action_buttons import Choice, choices, for_resource
 from console.view_models.last_operations import Event, events
-from console.view_models.remedies import Way, remedy_view
 from console.view_models.resources import Row, failures_by_resource, row_of
+from console.view_models.suggested_fixes import Way, remedy_view
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
-from manage.configuration.references import constraints_of, refers_to
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
+from manage.configuration.resource_references import constraints_of, refers_to
 from manage.configuration.sections import RESOURCES
 from manage.configuration.show import text_of
 from manage.simulation.explanation_messages import cause, contribution

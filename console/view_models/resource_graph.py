@@ -15,9 +15,9 @@ from msgspec import Struct, field
 
 from cib.tree.xml import Element
 from cib.values.scalars import is_false, score_or
-from console.snapshot import Snapshot
+from console.cluster_snapshot import Snapshot
 from console.view_models.resources import Row, rows
-from manage.configuration.references import constraints_of, references_of
+from manage.configuration.resource_references import constraints_of, references_of
 from manage.configuration.sections import kind_of
 from manage.configuration.show import text_of
 

@@ -8,14 +8,14 @@ from collections.abc import Callable, Iterable, Iterator
 from msgspec import Struct
 
 from cib.values.scalars import format_score
-from console.snapshot import Snapshot
-from console.view_models.buttons import Choice as Button
-from console.view_models.buttons import row_buttons
-from console.view_models.findings import BUSY, OFF
+from console.cluster_snapshot import Snapshot
+from console.view_models.action_buttons import Choice as Button
+from console.view_models.action_buttons import row_buttons
+from console.view_models.health_findings import BUSY, OFF
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.status.failures import FailureCount, failure_counts
-from manage.status.finding import RISK, WELL, WRONG
+from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, NodeView, ResourceView
 from manage.status.stopped_resources import listed
 

@@ -6,11 +6,11 @@ from collections import Counter
 
 from msgspec import Struct
 
-from console.snapshot import Snapshot
-from console.view_models.buttons import Choice, row_buttons
-from console.view_models.findings import BUSY, OFF
-from manage.status.finding import RISK, WELL, WRONG
-from pengine.explain.service_types import Service, State
+from console.cluster_snapshot import Snapshot
+from console.view_models.action_buttons import Choice, row_buttons
+from console.view_models.health_findings import BUSY, OFF
+from manage.status.health_finding import RISK, WELL, WRONG
+from pengine.explain.availability_types import Service, State
 
 CHIPS_MAX = 30
 WITH_ALL_ACTIONS_MAX = 8

@@ -15,14 +15,14 @@ from starlette.requests import Request
 
 from console.actions.action_queue import UNKNOWN, ActionQueue, ConfirmedAction, DryRunResult, Job, Shown, version_of
 from console.actions.audit_log import Requester
-from console.actions.background_results import BackgroundResults
+from console.actions.background_computations import BackgroundResults
 from console.actions.confirmation import Confirmation
-from console.actions.controller_check import checked
 from console.actions.definitions import Order
-from console.page_thread import PageThread
+from console.actions.preview_validation import checked
+from console.page_render_thread import PageThread
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 PATIENCE_S = 3.0
 """How long a page waits for a preview."""

@@ -19,22 +19,22 @@ from cib.configuration import bundle_nodes
 from console.actions.action_queue import UNDO_JOB, WORKING, ActionQueue, Job, Shown
 from console.actions.catalogue import KINDS
 from console.actions.definitions import Order
-from console.page_thread import PageThread
-from console.snapshot import Snapshot
-from console.view_models.buttons import for_resource
+from console.cluster_snapshot import Snapshot
+from console.page_render_thread import PageThread
+from console.view_models.action_buttons import for_resource
 from console.view_models.fencing import Lost, fencing
-from console.view_models.patching import BEGIN, EMPTY, MOVING, patching
-from console.view_models.patching import Patching as Progress
+from console.view_models.node_patching_progress import BEGIN, EMPTY, MOVING, patching
+from console.view_models.node_patching_progress import Patching as Progress
 from console.view_models.resources import row_of
 from console.web.action_confirmation import PATIENCE_S, ConfirmationFlow, NotConfirmed, needs_login
 from console.web.error_responses import API, problem
-from console.web.layout_values import Head
-from console.web.pages import preview_url, render
+from console.web.page_layout_context import Head
 from console.web.request_bodies import body_of, form_of
 from console.web.request_context import RequestContext, context_of
+from console.web.template_rendering import preview_url, render
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.status.resource_location import find_views
 
 Result = TypeVar("Result")

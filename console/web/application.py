@@ -14,12 +14,12 @@ from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from console.actions.action_queue import ActionQueue
+from console.cluster_snapshot import NEWEST, Snapshot
 from console.drafts.store import APPLY, Drafts
 from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
-from console.page_thread import PageThread
-from console.snapshot import NEWEST, Snapshot
+from console.page_render_thread import PageThread
 from console.view_models.constraints import constraints
-from console.view_models.findings import health
+from console.view_models.health_findings import health
 from console.view_models.incidents import last_incidents
 from console.view_models.last_operations import events
 from console.view_models.metrics import TYPE, metrics
@@ -29,29 +29,29 @@ from console.view_models.resource_details import resource_details
 from console.view_models.resource_graph import resource_graph
 from console.view_models.resources import ResourceFilter, filter_resources, listed_rows
 from console.view_models.services import chips
-from console.web.access import AccessRoutes
+from console.web.access_pages import AccessRoutes
 from console.web.action_routes import ActionRoutes
-from console.web.clusters import Clusters
-from console.web.configuration import Configuration
+from console.web.configuration_api import Configuration
 from console.web.draft_api import DraftApi
-from console.web.draft_context import DraftContext
 from console.web.draft_editing import EditorRoutes
 from console.web.draft_pages import DraftPages
-from console.web.drill import DrillRoutes
+from console.web.draft_route_helpers import DraftContext
+from console.web.drill_pages import DrillRoutes
 from console.web.error_responses import API, path_of, problem
 from console.web.event_stream import stream
 from console.web.graph_layout import lay_out
 from console.web.history_pages import HistoryRoutes
 from console.web.incidents import IncidentRoutes
-from console.web.layout_values import Head
+from console.web.multi_cluster_page import Clusters
 from console.web.openapi import describe
-from console.web.pages import STATIC, render
+from console.web.page_layout_context import Head
 from console.web.peer_status import PeerStatusRoutes
 from console.web.request_context import context_of, current_url
+from console.web.template_rendering import STATIC, render
 from console.web.what_if import SimulatorRoutes
 from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.simulation.placement_explanation import text_lines
 
 

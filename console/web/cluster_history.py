@@ -15,16 +15,16 @@ from msgspec import Struct
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.history.node_archive import Missing, NodeArchive, end_of, own_archive, report_archives
-from console.page_thread import PageThread
+from console.history.node_history_files import Missing, NodeArchive, end_of, own_archive, report_archives
+from console.page_render_thread import PageThread
 from console.web.error_responses import API
-from console.web.other_consoles import UnreachableConsole
+from console.web.peer_console_client import UnreachableConsole
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
-from manage.history.source import HistorySource
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
+from manage.history.log_locations import HistorySource
 from pengine.local_timezone import process_zone
 
 Part = TypeVar("Part")

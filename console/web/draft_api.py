@@ -12,22 +12,22 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from console.actions.action_queue import Shown
+from console.cluster_snapshot import Snapshot
+from console.drafts.delete_and_revert import remove
 from console.drafts.draft import Draft
 from console.drafts.editing import EditTarget, open_object, save
-from console.drafts.removing import remove
 from console.drafts.store import APPLY
 from console.drafts.text_editing import add_lines, object_of
-from console.snapshot import Snapshot
 from console.web.action_confirmation import NotConfirmed
-from console.web.configuration import LINES, XML, etag, negotiated_response
-from console.web.draft_context import DraftContext
+from console.web.configuration_api import LINES, XML, etag, negotiated_response
+from console.web.draft_route_helpers import DraftContext
 from console.web.error_responses import API, path_of, problem
 from console.web.request_bodies import body_of
 from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.transport.safe_decoding import from_json
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 
 Result = TypeVar("Result")

@@ -11,21 +11,21 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
-from console.drafts.agents import agent_named, all_agents
+from console.cluster_snapshot import Snapshot
+from console.drafts.agent_metadata import agent_named, all_agents
 from console.drafts.draft import Draft
 from console.drafts.editing import VIEWS, EditTarget, OpenedObject, form, lines, open_object, save, xml
 from console.drafts.forms import agent_of, as_stored, fill_and_validate
-from console.snapshot import Snapshot
-from console.web.draft_context import PLACE, DraftContext, reasons
+from console.web.draft_route_helpers import PLACE, DraftContext, reasons
 from console.web.error_responses import path_of
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import AgentSpec
+from manage.language.parsed_objects import AgentSpec
 
 _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "mysql", "VirtualDomain", "exportfs")
 

@@ -11,20 +11,20 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from cib.catalogue.object_kinds import OBJECTS
-from console.drafts.browser_copy import BrowserCopy, browser_backup, restore_draft
+from console.cluster_snapshot import Snapshot
+from console.drafts.browser_backup import BrowserCopy, browser_backup, restore_draft
+from console.drafts.delete_and_revert import remove, revert
 from console.drafts.editing import SETS
-from console.drafts.removing import remove, revert
 from console.drafts.store import apply_request
-from console.snapshot import Snapshot
 from console.web.action_confirmation import PATIENCE_S, needs_login
-from console.web.draft_context import PLACE, DraftContext, reasons, status_of
+from console.web.draft_route_helpers import PLACE, DraftContext, reasons, status_of
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.transport.safe_decoding import from_json
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import select
 

@@ -6,7 +6,7 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 
-from console.web.pages import render
+from console.web.template_rendering import render
 
 API = "/api/"
 

@@ -18,8 +18,8 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import StreamingResponse
 
+from console.web.live_status_feed import UserFeed
 from console.web.request_context import context_of
-from console.web.user_feed import UserFeed
 
 TICK_S = 5.0
 STREAMS_MAX = 64

@@ -12,15 +12,8 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from console.history.cache import FileCache
-from console.history.changes import Changes, changes_in, compared, documents_of, masked_for_peers
-from console.history.log_lines import Lines, all_lines, lines_of
-from console.history.node_archive import NodeArchive
-from console.history.report import ReportPart, combine_report, part_of
-from console.history.rollback import Documents, RollbackActions
-from console.history.snapshots import snapshot_of
-from console.history.timeline import Story, merge_timelines, node_timeline
-from console.history.transitions import Decision, input_of, transition_details
-from console.history.versions import (
+from console.history.configuration_diff import Changes, changes_in, compared, documents_of, masked_for_peers
+from console.history.configuration_versions import (
     Version,
     Versions,
     all_versions,
@@ -29,13 +22,20 @@ from console.history.versions import (
     number_of,
     versions_of,
 )
-from console.page_thread import PageThread
-from console.view_models.findings import health
+from console.history.log_lines import Lines, all_lines, lines_of
+from console.history.node_history_files import NodeArchive
+from console.history.past_cluster_states import snapshot_of
+from console.history.report import ReportPart, combine_report, part_of
+from console.history.rollback import Documents, RollbackActions
+from console.history.timeline import Story, merge_timelines, node_timeline
+from console.history.transitions import Decision, input_of, transition_details
+from console.page_render_thread import PageThread
+from console.view_models.health_findings import health
 from console.view_models.resource_details import ResourceDetails, resource_details
 from console.web.cluster_history import HERE, ClusterHistory, HistoryScope, history_scope, path_here
 from console.web.history_query import forwarded_range, requested_filter, requested_range
 from console.web.request_context import context_of
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.simulation.placement_explanation import text_lines
 
 NOW = "now"

@@ -11,19 +11,19 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
+from console.cluster_snapshot import Snapshot
 from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
-from console.page_thread import PageThread
-from console.snapshot import Snapshot
+from console.page_render_thread import PageThread
 from console.view_models.last_operations import events
 from console.web.cluster_history import HistoryScope
 from console.web.error_responses import API, problem
 from console.web.history import HistoryQueries, ReportDownload
 from console.web.history_query import kinds_in, requested_range
-from console.web.layout_values import Head
-from console.web.pages import render
+from console.web.page_layout_context import Head
 from console.web.request_context import context_of
+from console.web.template_rendering import render
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.history.timeline import KINDS
 
 HISTORY = "/history"

@@ -9,20 +9,20 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.page_thread import PageThread
+from console.page_render_thread import PageThread
 from console.view_models.availability_chart import availability_chart
 from console.view_models.incidents import Record, incident_view, record
 from console.web.cluster_history import HistoryScope, history_scope
 from console.web.error_responses import API
 from console.web.history_pages import HISTORY
 from console.web.history_query import requested_range
-from console.web.layout_values import Head
-from console.web.pages import render
+from console.web.page_layout_context import Head
 from console.web.request_context import context_of
+from console.web.template_rendering import render
 from crmd.incidents.storage import NodeIncidents
 from ipc import exit_codes
-from manage.actions.node_commands import PARALLEL_NODES_MAX
-from manage.common.failure import Failure
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.common.tool_error import Failure
 from manage.history import incidents
 
 PLACE = f"{HISTORY}/incidents"

@@ -10,7 +10,7 @@ from uvicorn import Server
 
 from console.web.connection_limits import Caller, ConnectionLimits
 from console.web.server import HeaderTimeoutProtocol
-from crmd.remote_access.limits import block_of
+from crmd.remote_access.login_limits import block_of
 
 HANDSHAKE_S = 10.0
 SHUTDOWN_S = 1.0

@@ -18,13 +18,13 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import LoggedIn, Refused
 from console.privileged.sessions import VALID_S
-from console.web.account import Revocation
+from console.web.cluster_subscriptions import COOKIE, Subscriptions
 from console.web.error_responses import API, path_of, problem
 from console.web.local_login import ENTER, cookie_of
-from console.web.pages import render
 from console.web.request_bodies import form_of
 from console.web.request_context import RequestContext, current_url
-from console.web.subscriptions import COOKIE, Subscriptions
+from console.web.session_revocation import Revocation
+from console.web.template_rendering import render
 from ipc import exit_codes
 
 LOGIN, LOGOUT = "/login", "/logout"

@@ -10,16 +10,16 @@ from starlette.routing import BaseRoute, Route
 
 from console.actions.action_queue import Shown
 from console.actions.catalogue import Order
-from console.actions.jobs import Job
+from console.actions.job_records import Job
 from console.drafts.views import DraftView
-from console.history.changes import Changes
+from console.history.configuration_diff import Changes
+from console.history.configuration_versions import Versions
 from console.history.log_lines import Lines
 from console.history.timeline import Story
 from console.history.transitions import Decision
-from console.history.versions import Versions
 from console.view_models.constraints import Constraints
 from console.view_models.fencing import Fencing
-from console.view_models.findings import Health
+from console.view_models.health_findings import Health
 from console.view_models.incidents import Record
 from console.view_models.last_operations import Event
 from console.view_models.nodes import Node, NodeDetails
@@ -27,14 +27,14 @@ from console.view_models.overview import Overview
 from console.view_models.resource_details import ResourceDetails
 from console.view_models.resources import Chosen, ResourceFilter
 from console.web.action_routes import Consent
-from console.web.clusters import Headlines
 from console.web.error_responses import API, ProblemDetails
+from console.web.multi_cluster_page import Headlines
 from console.web.peer_status import Seen
 from console.web.what_if import Question
-from console.what_if.consequences import Supposed
 from console.what_if.drill_results import Losses
+from console.what_if.scenario_simulation import Supposed
 from ipc.version import VERSION
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 
 
 class _Nodes(msgspec.Struct):

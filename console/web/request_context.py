@@ -10,10 +10,10 @@ from msgspec import Struct
 from starlette.requests import Request
 from starlette.responses import Response
 
-from console.snapshot import SnapshotCache
-from console.web.account import AccountOperations
-from console.web.user_feed import UserFeed
-from manage.backend import Backend
+from console.cluster_snapshot import SnapshotCache
+from console.web.live_status_feed import UserFeed
+from console.web.session_revocation import AccountOperations
+from manage.cib_backend import Backend
 
 
 async def _always() -> bool:

@@ -15,20 +15,20 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.actions.background_results import BackgroundResults
-from console.page_thread import PageThread
-from console.snapshot import Snapshot
+from console.actions.background_computations import BackgroundResults
+from console.cluster_snapshot import Snapshot
+from console.page_render_thread import PageThread
 from console.web.action_confirmation import PATIENCE_S
 from console.web.error_responses import API, problem
-from console.web.layout_values import Head
-from console.web.pages import render
+from console.web.page_layout_context import Head
 from console.web.request_bodies import body_of
 from console.web.request_context import RequestContext, context_of
-from console.what_if.consequences import Supposed, simulate_scenario
-from console.what_if.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
+from console.web.template_rendering import render
+from console.what_if.injected_events import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
+from console.what_if.scenario_simulation import Supposed, simulate_scenario
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 PLACE = "/what-if"
 PROGRAM_S = 100.0

@@ -10,8 +10,9 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from cib.configuration import fenceable_nodes
+from console.cluster_snapshot import Snapshot
 from console.drafts.draft import Draft
-from console.drafts.fields import FieldGroup
+from console.drafts.form_fields import FieldGroup
 from console.drafts.wizards import (
     all_wizards,
     fencing_parts,
@@ -21,17 +22,16 @@ from console.drafts.wizards import (
     wizard_named,
     wizard_parts,
 )
-from console.snapshot import Snapshot
-from console.web.draft_context import PLACE, DraftContext, reasons
+from console.web.draft_route_helpers import PLACE, DraftContext, reasons
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import AgentMetadata, agent_types
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import AgentSpec
+from manage.language.parsed_objects import AgentSpec
 from manage.wizards.descriptions import preparations
 
 WIZARDS = "/wizards"

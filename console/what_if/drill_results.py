@@ -7,12 +7,12 @@ import os
 from msgspec import Struct
 
 from cib.document import Document
-from crmd.incidents.last_drill import Drilled
-from manage.drill import text
-from manage.drill.evidence import Evidence, with_readings
-from manage.drill.forecast import Forecaster, Loss, abbreviated_list
-from manage.drill.regressions import key_of
-from manage.status.finding import RISK, WELL, WRONG
+from crmd.incidents.last_drill_result import Drilled
+from manage.drill import forecast_output
+from manage.drill.failover_forecast import Forecaster, Loss, abbreviated_list
+from manage.drill.forecast_inputs import Evidence, with_readings
+from manage.drill.forecast_regressions import key_of
+from manage.status.health_finding import RISK, WELL, WRONG
 
 NICENESS = 10
 
@@ -56,9 +56,9 @@ def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | 
     for loss in forecast.losses:
         was = earlier.get(key_of(loss))
         worse = (was.worse_at, was.cause) if was is not None and was.level == loss.level else (0, "")
-        rows.append(LossRow(loss.title, loss, tuple(text.reasons(loss)), *worse))
+        rows.append(LossRow(loss.title, loss, tuple(forecast_output.reasons(loss)), *worse))
     level, sentence = _verdict([each for each in forecast.losses if each.kind != "pair"])
-    notes = tuple(text.footnotes(forecast))
+    notes = tuple(forecast_output.footnotes(forecast))
     return Losses(level, sentence, forecast.state, now, tuple(rows), notes, nightly.at if nightly is not None else 0)
 
 

@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from cib.configuration import node_id
 from cib.document import Document
 from cib.status import classify
-from cib.typed.changes import AttributeChanged
+from cib.typed_views.change_events import AttributeChanged
 from crmd.alerts.events import AlertEvent, attribute_event, fencing_event, node_event, pause_event, resource_event
 from crmd.alerts.remote_node_changes import RemoteWatch
 from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromExecutor, FromHeartbeat, FromLink

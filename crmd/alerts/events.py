@@ -9,10 +9,10 @@ from typing import Literal, get_args
 
 import msgspec
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from lrmd.exit_code_names import CODE_WORDS, STATUS_WORDS
 from lrmd.messages import Finished, OperationStatus, inner_name
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 from stonith.messages import FenceRecord
 
 Kind = Literal["node", "fencing", "resource", "attribute", "service", "health"]

@@ -13,8 +13,8 @@ from cib.configuration import voteless_nodes
 from cib.document import Document
 from cib.patches.patch import Patch
 from cib.status import classify
-from cib.typed.changes import Change, NodeStateChanged, OperationRecorded
-from cib.typed.status_view import RemoteStateView, remote_state, remote_states
+from cib.typed_views.change_events import Change, NodeStateChanged, OperationRecorded
+from cib.typed_views.status_view import RemoteStateView, remote_state, remote_states
 from crmd.events import CibPatched, CibReplaced, Effect
 from lrmd.messages import OcfExit
 

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from crmd.classic_import.plan import OnlyOn, PlannedOperation, PlannedPrimitive
+from crmd.classic_import.import_plan import OnlyOn, PlannedOperation, PlannedPrimitive
 
 _CLASSIC: dict[str, tuple[str, tuple[str, ...]]] = {
     "apcmaster": ("fence_apc", ("ip", "username", "password")),

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options
 from cib.document import Document
-from crmd.classic_import.files import HaCfUnusable, has_lines, read_ha_cf_in_subprocess, read_plan
-from crmd.classic_import.plan import ImportPlan
+from crmd.classic_import.import_plan import ImportPlan
+from crmd.classic_import.input_files import HaCfUnusable, has_lines, read_ha_cf_in_subprocess, read_plan
 from crmd.classic_import.to_cib import MARK, ImportRefused, requests
 from crmd.messages import ApplyCib, CibApplied, ClientReply, ClusterState, Failed
 from ipc.files.node_directories import NodeDirectories

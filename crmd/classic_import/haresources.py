@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ipc.text.config_problems import Problem, Severity, has_errors, is_plain, lines_of
+from ipc.text.config_file_errors import Problem, Severity, has_errors, is_plain, lines_of
 from ipc.text.encodings import as_utf8
 
 FILE_BYTES_MAX = 256 * 1024

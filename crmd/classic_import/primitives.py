@@ -8,7 +8,7 @@ from typing import Literal
 import msgspec
 
 from crmd.classic_import.haresources import Resource, ServiceAddress
-from crmd.classic_import.plan import PlannedOperation, PlannedPrimitive
+from crmd.classic_import.import_plan import PlannedOperation, PlannedPrimitive
 
 ScriptPlace = Literal["resource.d", "init.d", "systemd"]
 FindScript = Callable[[str], ScriptPlace | None]

@@ -14,7 +14,7 @@ import msgspec
 from cib.requests import Request
 from crmd.classic_import.fencing import FencingProblem, convert_line, only_on
 from crmd.classic_import.haresources import ResourceLine
-from crmd.classic_import.plan import (
+from crmd.classic_import.import_plan import (
     ImportPlan,
     OnlyOn,
     PlannedGroup,
@@ -24,7 +24,7 @@ from crmd.classic_import.plan import (
 )
 from crmd.classic_import.primitives import FindScript, KnowsStatus, convert
 from heartbeat.config.cib_import_settings import StonithLine
-from ipc.text.config_problems import Problem, render
+from ipc.text.config_file_errors import Problem, render
 
 PREFERENCE = "100"
 """The score of a group's preferred node. It beats stickiness 0 and loses to stickiness INFINITY."""

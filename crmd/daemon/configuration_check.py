@@ -4,8 +4,8 @@ from cib.disk.startup_recovery import file_errors
 from cib.document import Document
 from cib.errors import CibError
 from cib.schema import validate
-from crmd.classic_import.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
-from crmd.classic_import.plan import ImportPlan
+from crmd.classic_import.import_plan import ImportPlan
+from crmd.classic_import.input_files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
 from crmd.classic_import.to_cib import ImportRefused, describe
 from ipc.files.node_directories import NodeDirectories
 

@@ -21,12 +21,12 @@ from typing import Any, assert_never
 from msgspec.structs import replace
 
 from cib.access.acls import Subject, acls_apply, restrictions_for
-from cib.access.rights_summary import Part
+from cib.access.user_permission_summary import Part
 from cib.configuration import cluster_options
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica, ReplicaSettings
-from cib.replication.background_work import Examine, PatchCopy, ReadDocument, TryOut
+from cib.replication.background_validation import Examine, PatchCopy, ReadDocument, TryOut
 from cib.replication.events import Diverged, Persist
 from cib.requests import Request
 from cib.schema import separate_validator, validate
@@ -35,20 +35,20 @@ from crmd.alerts.dispatcher import AlertDispatcher
 from crmd.classic_import.first_import import IMPORT_CLIENT, FirstImport
 from crmd.controller import Controller
 from crmd.corosync_conf import CorosyncConf
+from crmd.daemon.cib_persistence import Persistence
+from crmd.daemon.cib_validation_thread import ValidationThread
 from crmd.daemon.cli_server_process import ToolsProcess
 from crmd.daemon.daily_fencing_check import CHECK_CLIENT, DailyFencingCheck
-from crmd.daemon.drill_undo import UNDO_CLIENT, DrillUndo
+from crmd.daemon.drill_rollback import UNDO_CLIENT, DrillUndo
 from crmd.daemon.event_loop import EventPump, boottime_ms
 from crmd.daemon.health_monitor import HealthMonitor
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
 from crmd.daemon.node_tasks import NodeTasks
-from crmd.daemon.persistence import Persistence
 from crmd.daemon.reconnecting_client import ReconnectingClient
 from crmd.daemon.remote_node_links import RemoteNodeLinks
 from crmd.daemon.scheduler_input_files import InputFiles
 from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.daemon.scheduler_process import SchedulerProcess
-from crmd.daemon.validation_thread import ValidationThread
 from crmd.events import (
     CibPatched,
     CibReplaced,
@@ -80,14 +80,14 @@ from crmd.incidents.storage import IncidentFiles
 from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed, ReadIncidents
-from crmd.pacemaker_files import open_store
+from crmd.pacemaker_cib_mirror import open_store
 from crmd.remote_access.certificate_fetch import AuthorityFetch
 from crmd.remote_access.proxy_supervisor import RemotePort
-from crmd.requester import Requester
+from crmd.request_origin import Requester
 from crmd.serving.api import ClientApi
+from crmd.serving.cib_secret_masking import MaskedCib
 from crmd.serving.cluster_summary import outline
 from crmd.serving.file_descriptor_limit import connections_that_fit, is_shortage
-from crmd.serving.masked_cib import MaskedCib
 from heartbeat.client import HeartbeatClient, ask_status
 from heartbeat.messages import (
     ControllerToHeartbeat,

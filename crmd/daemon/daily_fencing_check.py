@@ -16,8 +16,8 @@ from crmd.alerts.events import AlertEvent, fencing_check_event
 from crmd.messages import CheckFencing, ClientReply, ClusterState, Failed, FencingChecked
 from crmd.recorded.fencer_adapter import devices_of
 from ipc.log.record import Note
-from stonith.device_coverage import device_troubles, nodes_without_fencing
 from stonith.messages import DeviceAnswer
+from stonith.unfenceable_nodes import device_troubles, nodes_without_fencing
 
 CHECK_CLIENT = -1
 """The internal client number of the daily check. Real connections are numbered from 1."""

@@ -18,7 +18,7 @@ from cib.configuration import cluster_options, nodes
 from cib.document import Document
 from crmd.alerts.events import AlertEvent, drill_event
 from crmd.daemon.background_job import run_job
-from crmd.incidents.last_drill import (
+from crmd.incidents.last_drill_result import (
     LAST_DRILL,
     Drilled,
     decode_drill_reply,

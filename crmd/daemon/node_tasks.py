@@ -20,12 +20,12 @@ from typing import IO
 
 import msgspec
 
-from crmd.daemon.inspector import Inspector
+from crmd.daemon.health_inspection_runner import Inspector
 from crmd.events import NodeTaskDone, RunNodeTask
-from crmd.incidents.last_drill import LAST_DRILL, load_drill_result
+from crmd.incidents.last_drill_result import LAST_DRILL, load_drill_result
 from crmd.incidents.storage import DIRECTORY, IncidentFiles
 from crmd.messages import Failed, LookAround, Output, ReadIncidents, ReadOutput, RunCommand
-from crmd.requester import one_line
+from crmd.request_origin import one_line
 from heartbeat.client import ask_status
 from heartbeat.messages import why_no_commands
 from ipc import exit_codes

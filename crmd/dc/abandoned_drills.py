@@ -10,7 +10,7 @@ from enum import Enum, auto
 
 import msgspec
 
-from crmd.drill_mark import RETURN_MS, SILENCE_MS, START_EVERY_MS, DrillMark
+from crmd.running_drill_record import RETURN_MS, SILENCE_MS, START_EVERY_MS, DrillMark
 from ipc.log.record import Note
 
 STARTS_WITHIN_S = 2 * 3600

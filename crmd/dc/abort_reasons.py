@@ -10,7 +10,7 @@ from enum import IntEnum
 
 import msgspec
 
-from cib.typed.changes import (
+from cib.typed_views.change_events import (
     AttributeChanged,
     AttributesRemoved,
     Change,

@@ -21,16 +21,16 @@ from crmd.dc.abort_reasons import Due
 from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FencingRequests
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.in_flight_load import Load
-from crmd.dc.inherited_operations import InheritedOperations
 from crmd.dc.join import Join
+from crmd.dc.operations_of_previous_dc import InheritedOperations
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import InFlightOperation, under_way_since
-from crmd.dc.remote import containers
-from crmd.dc.remote.containers import NodeReport
-from crmd.dc.remote.graph_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
-from crmd.dc.remote.routes import Routes
+from crmd.dc.remote import bundle_node_mapping
+from crmd.dc.remote.action_routing import Routes
+from crmd.dc.remote.bundle_node_mapping import NodeReport
 from crmd.dc.remote.session import LinkLost
-from crmd.dc.result_verdict import FailureOffsets, Judgement, describe_result, is_inconclusive_probe, judge
+from crmd.dc.remote.transition_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
+from crmd.dc.result_classification import FailureOffsets, Judgement, describe_result, is_inconclusive_probe, judge
 from crmd.dc.results import ResultIntake
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
 from crmd.dc.transition_backoff import Repetition
@@ -48,9 +48,11 @@ from crmd.peer_messages import (
     Term,
     result_key,
 )
-from crmd.recorded import remote_states
+from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.graph_actions import (
+from crmd.recorded.remote_node_states import Container
+from crmd.recorded.resource_cleanup import clear_last_failure, delete_resource_state
+from crmd.recorded.transition_actions import (
     RSC_OP,
     TransitionKey,
     is_cancel,
@@ -60,8 +62,6 @@ from crmd.recorded.graph_actions import (
     operation_of,
     probes_promotable,
 )
-from crmd.recorded.remote_states import Container
-from crmd.recorded.resource_cleanup import clear_last_failure, delete_resource_state
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
@@ -329,7 +329,7 @@ class Execution:
             if part.container:
                 requests += self.routes.found_in(node, Container(host, part.container))
             if (own := part.table(table)) is not None and self.routes.container(node) is not None:
-                requests += remote_states.history(self._cib, node, own)
+                requests += remote_node_states.history(self._cib, node, own)
         return requests
 
     def take_over(self, parts: dict[str, NodeReport], table: ResourceTable | None, now: Milliseconds) -> None:
@@ -354,7 +354,7 @@ class Execution:
 
         Results from a container that is gone are acknowledged and discarded.
         """
-        for node, part in containers.by_node(host, None, results).items():
+        for node, part in bundle_node_mapping.by_node(host, None, results).items():
             if not self._runs_on(node, host):
                 self.routes.send(host, Recorded(tuple(map(result_key, part.results))))
             elif part.results:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from cib.status import is_recorded_failure
-from cib.typed.status_view import HistoryEntryView, erased_resources
-from cib.typed.status_view import remote_states as recorded_states
+from cib.typed_views.status_view import HistoryEntryView, erased_resources
+from cib.typed_views.status_view import remote_states as recorded_states
 from cib.values.attribute_names import FailureName, base_name, failures_of, scores_of
 from crmd.dc.action_execution import Execution
-from crmd.dc.dampening import Dampening
+from crmd.dc.attribute_dampening import Dampening
 from crmd.dc.ha_cf_rollout import FileChanges
 from crmd.dc.join import Join
 from crmd.dc.outbox import CleanedUp, DcOutbox, FenceForTool, Upkeep
@@ -25,13 +25,13 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.peer_messages import ForgetOrder, Forward, ForwardAnswer, OrderDone, Term
-from crmd.recorded import remote_states, shutdown_locks
+from crmd.recorded import remote_node_states, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.live_migrations import may_arrive
 from crmd.recorded.operation_history import may_run, runs
 from crmd.recorded.resource_cleanup import configured_names, delete_resource_state, names_within
 from ipc.time_units import Milliseconds
-from lrmd.actions import announces_migration
+from lrmd.action_types import announces_migration
 from lrmd.messages import OrderStamp
 from pengine.graph import MAY_ARRIVE_FROM
 from stonith.device import FenceAction
@@ -165,7 +165,7 @@ class DcClients:
         configured = configured_names(self._cib)
         remotes = [each.name for each in recorded_states(self._cib.document)]
         for node in remotes:
-            if request.resource in ("", node) and (requests := remote_states.clear_absence(self._cib, node)):
+            if request.resource in ("", node) and (requests := remote_node_states.clear_absence(self._cib, node)):
                 self._outbox.write(Upkeep("allow another connection attempt to a remote node"), requests)
                 self._execution.abort(f"retrying the connection to {node}", now)
         for node in (*self._cib.node_rows(), *remotes):

@@ -14,13 +14,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cib.replication.history import Relation, choose, relation
+from cib.replication.version_history import Relation, choose, relation
 from crmd.dc.abort_reasons import Due
 from crmd.dc.action_execution import Execution
-from crmd.dc.cib_choice import chosen_member
 from crmd.dc.client_requests import DcClients
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join, JoinMember, JoinPhase
+from crmd.dc.newest_cib_selection import chosen_member
 from crmd.dc.node_states import NodeRegister
 from crmd.dc.outbox import (
     ActionWritten,
@@ -42,7 +42,7 @@ from crmd.dc.outbox import (
 from crmd.dc.pending_operations import pending_updates
 from crmd.dc.private_attribute_updates import PrivateChanges
 from crmd.dc.remote.nodes import RemoteNodes
-from crmd.dc.withheld_actions import WithheldActions
+from crmd.dc.withheld_action_retry import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
@@ -58,7 +58,7 @@ from crmd.peer_messages import (
 )
 from crmd.recorded import other_cluster_manager
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.left_running import withheld_notice, withhold, without_starts
+from crmd.recorded.resources_left_running import withheld_notice, withhold, without_starts
 from crmd.states import FsaInput, State
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum

@@ -12,13 +12,13 @@ from typing import Protocol
 
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.outbox import ActionWritten, DcOutbox, FencedRecorded, FenceTarget, Upkeep
-from crmd.dc.remote.routes import Routes
+from crmd.dc.remote.action_routing import Routes
 from crmd.events import ToHeartbeat
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.graph_actions import meta
+from crmd.recorded.transition_actions import meta
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import KnownDown
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ipc.time_units import Milliseconds
 from pengine.graph import Action
 from stonith.device import FenceAction

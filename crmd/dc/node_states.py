@@ -1,8 +1,8 @@
 """Maintains the node states in the CIB, including which members are held back from running resources.
 
 The states are written when all members have joined, and when the fencing of a member begins or ends.
-`crmd.dc.quarantine` decides which lost nodes need no fencing. `crmd.dc.admission` ensures that all members have the
-states before any action is requested.
+`crmd.dc.node_quarantine` decides which lost nodes need no fencing. `crmd.dc.node_admission` ensures that all members
+have the states before any action is requested.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from msgspec.structs import replace
 from cib.requests import Request as CibRequest
 from cib.values.attribute_names import SHUTDOWN, promotion_score_name
 from crmd.dc.action_execution import Execution
-from crmd.dc.admission import Admission
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join, JoinMember, JoinPhase
+from crmd.dc.node_admission import Admission
+from crmd.dc.node_quarantine import lost_idle_nodes, runs_nothing, waits_for_quorum
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
-from crmd.dc.quarantine import lost_idle_nodes, runs_nothing, waits_for_quorum
-from crmd.dc.remote import containers
+from crmd.dc.remote import bundle_node_mapping
 from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView, NodeRow
@@ -222,12 +222,14 @@ class NodeRegister:
         over = [name for name in self._resets.fenced_nodes() if not self._join.joined(name)]
         idle = self._idle_and_gone(rows, left) if quorum.quorate else ()
         names = []
-        told: dict[str, dict[str, containers.NodeReport]] = {}
+        told: dict[str, dict[str, bundle_node_mapping.NodeReport]] = {}
         for entry in self._join.members:
             name = entry.member.name
             if entry.phase is JoinPhase.CONFIRMED and not entry.recorded and entry.request is not None:
                 request = entry.request
-                parts = told[name] = containers.by_node(name, request.table, request.unrecorded, request.in_flight)
+                parts = told[name] = bundle_node_mapping.by_node(
+                    name, request.table, request.unrecorded, request.in_flight
+                )
                 own = replace(request, table=parts[name].table(request.table))
                 requests += self._member_requests(entry, own, rows.get(name), quorum)
                 requests += self._execution.bundle_node_updates(name, request.table, parts)

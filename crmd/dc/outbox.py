@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from cib.replica_messages import Settled
-from cib.replication.history import HistoryPoint
+from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
-from crmd.dc.result_verdict import Judgement
+from crmd.dc.result_classification import Judgement
 from crmd.outbox import Outbox
 from crmd.states import FsaInput
 from lrmd.messages import Finished

@@ -15,8 +15,8 @@ from collections import deque
 
 from cib.editing.merge import incremented
 from cib.requests import Request
-from cib.typed.changes import AttributeChanged, Change
-from cib.typed.transient_node_attributes import may_affect_scheduling
+from cib.typed_views.change_events import AttributeChanged, Change
+from cib.typed_views.transient_node_attributes import may_affect_scheduling
 from crmd.dc.join import Join, JoinPhase
 from crmd.dc.outbox import DcOutbox, PrivateWritten
 from crmd.member.private_attributes import PrivateAttributes, limit_error
@@ -24,7 +24,7 @@ from crmd.messages import Done, Failed, UpdateAttribute
 from crmd.outbox import SendToMembers
 from crmd.peer_messages import PRIVATE_ATTRIBUTES, ForwardAnswer, PrivateChanged, PrivateSet, Term
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.remote_states import state_of
+from crmd.recorded.remote_node_states import state_of
 from ipc import exit_codes
 
 

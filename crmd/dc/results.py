@@ -12,8 +12,8 @@ from typing import Protocol
 from cib.status import recorded_task
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmd.dc.outbox import DcOutbox, ResultsRecorded
-from crmd.dc.remote.routes import Routes
-from crmd.dc.result_verdict import Judgement
+from crmd.dc.remote.action_routing import Routes
+from crmd.dc.result_classification import Judgement
 from crmd.peer_messages import Recorded, ResultKey, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView

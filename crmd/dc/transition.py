@@ -1,9 +1,9 @@
 """The transition engine, which starts each action of a graph once, after its inputs are confirmed.
 
-It only decides when actions start and when the transition ends. `crmd.recorded.graph_actions` builds the operations,
-and `crmd.dc.result_verdict` classifies their results. A failed action blocks its dependents. After an abort, actions
-below the abort's priority no longer start, but actions in flight still complete here, even while a newer transition
-runs.
+It only decides when actions start and when the transition ends. `crmd.recorded.transition_actions` builds the
+operations, and `crmd.dc.result_classification` classifies their results. A failed action blocks its dependents. After
+an abort, actions below the abort's priority no longer start, but actions in flight still complete here, even while a
+newer transition runs.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import msgspec
 from cib.values.scalars import INFINITY
 from crmd.dc.in_flight_load import Load
 from crmd.outbox import Outbox
-from crmd.recorded.graph_actions import (
+from crmd.recorded.transition_actions import (
     RSC_OP,
     action_timeout_ms,
     concerned_nodes,
@@ -25,7 +25,7 @@ from crmd.recorded.graph_actions import (
     waits_for_result,
 )
 from crmd.timers import Timer, TimerOwner
-from ipc.text.integers import is_signed_number
+from ipc.text.integer_parsing import is_signed_number
 from ipc.time_units import Milliseconds
 from pengine.graph import PSEUDO_EVENT, Action, Busy, Graph, Synapse
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from crmd.dc.transition import Completed
-from crmd.recorded.graph_actions import interval_ms
+from crmd.recorded.transition_actions import interval_ms
 from ipc.log.record import Note
 from pengine.graph import Action
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from crmd.incidents.incident_text import step_of
 from crmd.incidents.records import Incident, Step
-from crmd.incidents.wording import step_of
 from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence
 
 STEPS_MAX = 30

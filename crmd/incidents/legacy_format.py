@@ -11,8 +11,8 @@ from collections.abc import Iterable
 
 import msgspec
 
+from crmd.incidents.incident_text import describe
 from crmd.incidents.records import SILENT, Incident
-from crmd.incidents.wording import describe
 from pengine.causes.incident_events import Code, Occurrence
 
 _NODE, _RESOURCE, _DETAIL = r"(?P<node>\S+)", r"(?P<resource>\S+)", r"\((?P<detail>.*)\)"

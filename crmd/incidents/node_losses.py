@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from crmd.drill_mark import DrillMark
 from crmd.incidents.grouping import OpenIncidents
-from crmd.incidents.observations import Fenced, FencingBegan, NodeLost
+from crmd.incidents.input_events import Fenced, FencingBegan, NodeLost
 from crmd.incidents.records import Incident
+from crmd.running_drill_record import DrillMark
 from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence
 
 

@@ -12,8 +12,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 
 from crmd.incidents.grouping import STEPS_MAX, OpenIncidents
-from crmd.incidents.node_losses import NodeLosses
-from crmd.incidents.observations import (
+from crmd.incidents.input_events import (
     DrillChanged,
     Fact,
     Fenced,
@@ -24,10 +23,11 @@ from crmd.incidents.observations import (
     OutOfView,
     PeersRan,
 )
+from crmd.incidents.node_losses import NodeLosses
 from crmd.incidents.records import Incident, Outage
 from lrmd.messages import OcfExit, OperationStatus
 from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence
-from pengine.explain.service_types import Service, ServicePart
+from pengine.explain.availability_types import Service, ServicePart
 
 FENCING_MS = 5000
 """A node may have lost power this long before its fencing is confirmed."""

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 
 from cib.document import Document
 from cib.patches.patch import Patch
-from cib.typed.status_view import node_states
+from cib.typed_views.status_view import node_states
 from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
-from crmd.incidents.observations import Fact, FactCollector, PeersRan, fact_from_result
+from crmd.incidents.input_events import Fact, FactCollector, PeersRan, fact_from_result
 from crmd.incidents.outage_detection import IncidentBuilder
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState

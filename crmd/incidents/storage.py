@@ -18,7 +18,7 @@ from crmd.incidents.operation_timings import Starts
 from crmd.incidents.outage_detection import UnfinishedIncidents
 from crmd.incidents.records import Incident
 from ipc.files.permissions import make_directory
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ipc.transport.safe_decoding import from_json
 
 DIRECTORY = "incidents"

@@ -19,7 +19,7 @@ from crmd.incidents.storage import IncidentFiles
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
 from pengine.causes.incident_events import Result
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 from pengine.wire import Look, Seen, Trace
 
 PAUSE_S = PAUSE_MS / 1000

@@ -9,7 +9,7 @@ See docs/design/election.md for the safety argument.
   broadcasts its vote and counts for itself.
 - Missing votes are awaited until a timeout, which is longer while only a minority has voted.
 - Members can therefore disagree about the winner. This is safe because a winner only sends offers, and each member
-  accepts at most one DC per round (`crmd.member.accepted_dc`).
+  accepts at most one DC per round (`crmd.member.dc_acceptance`).
 - A member that receives a vote for a later round enters that round.
 """
 

@@ -14,8 +14,8 @@ from crmd.member.executor_requests import ExecutorRequests
 from crmd.outbox import Outbox
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Reset
-from ipc.text.integers import is_number
-from lrmd.actions import announces_migration
+from ipc.text.integer_parsing import is_number
+from lrmd.action_types import announces_migration
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OrderStamp, ResourceTable
 from pengine.graph import MAY_ARRIVE_FROM
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Never
 
 from crmd.events import FromLink, LinkEnded
-from crmd.member.remote_dialer import Dialer
+from crmd.member.remote_connect_retry import Dialer
 from crmd.outbox import Outbox
 from crmd.peer_messages import Reached, TryToReach
 from crmd.remote_messages import SILENCE_MIN_MS, Here, Knock

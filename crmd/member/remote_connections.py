@@ -16,10 +16,10 @@ from msgspec.structs import replace
 
 from cib.configuration import MachineAddress, machine_address
 from crmd.events import FromLink, LinkEnded
-from crmd.member.connection_histories import ConnectionHistories
 from crmd.member.membership import KnownMembership
 from crmd.member.recorder import Recorder
-from crmd.member.remote_dialer import Dialer
+from crmd.member.remote_connect_retry import Dialer
+from crmd.member.remote_connection_history import ConnectionHistories
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import (
     CancelOrder,
@@ -33,7 +33,8 @@ from crmd.peer_messages import (
     TryToReach,
 )
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.connection_results import (
+from crmd.recorded.operation_history import NOT_KEPT
+from crmd.recorded.remote_connection_results import (
     CONNECTION,
     CONNECTS,
     ConnectionEnd,
@@ -41,8 +42,7 @@ from crmd.recorded.connection_results import (
     is_of_bundle,
     is_of_guest,
 )
-from crmd.recorded.operation_history import NOT_KEPT
-from crmd.recorded.remote_states import state_of
+from crmd.recorded.remote_node_states import state_of
 from crmd.remote_messages import (
     Beat,
     Claim,

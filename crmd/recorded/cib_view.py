@@ -12,7 +12,7 @@ from typing import Protocol
 import msgspec
 
 from cib import status
-from cib.catalogue.supported_classes import VERSION_ENDING
+from cib.catalogue.supported_resource_classes import VERSION_ENDING
 from cib.configuration import (
     ClusterOptions,
     ConfiguredRemote,
@@ -26,11 +26,11 @@ from cib.configuration import (
 )
 from cib.document import Document
 from cib.editing.merge import incremented
-from cib.replication.history import HistoryPoint
+from cib.property_requests import add_node, add_remote_node, delete_node_attribute, set_node_attribute, set_property
+from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
-from cib.settings import add_node, add_remote_node, delete_node_attribute, set_node_attribute, set_property
 from cib.tree.xml import serialise
-from cib.typed.status_view import (
+from cib.typed_views.status_view import (
     HistoryEntryView,
     NodeStateView,
     node_history,
@@ -39,19 +39,19 @@ from cib.typed.status_view import (
     remote_state,
     resource_history,
 )
-from cib.typed.transient_node_attributes import foreign_names, transient_values
+from cib.typed_views.transient_node_attributes import foreign_names, transient_values
 from cib.values.attribute_names import DIGESTS_ALL, DIGESTS_SECURE, LEFT_RUNNING, SHUTDOWN, UNFENCED, failures_of
-from cib.values.other_cluster_manager import OTHER_MANAGER
+from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.parameter_digests import operation_digest, restart_digest, secure_digest
 from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
-from crmd.recorded import last_roles, live_migrations, other_cluster_manager
-from crmd.recorded.left_running import LeftResource, LeftRunningMark, marks, to_text
+from crmd.recorded import last_known_roles, live_migrations, other_cluster_manager
 from crmd.recorded.node_ids import NodeNumbers
 from crmd.recorded.operation_history import kept
+from crmd.recorded.resources_left_running import LeftResource, LeftRunningMark, marks, to_text
 from heartbeat.messages import ClusterSettings, Engine
 from ipc.version import NAME, VERSION
-from lrmd.actions import CHANGES_STATE
+from lrmd.action_types import CHANGES_STATE
 from lrmd.messages import AgentTraits, Finished, OcfExit, Operation, OperationStatus, ResourceTable
 from pengine.graph import MAY_ARRIVE_FROM
 
@@ -222,7 +222,7 @@ class CibView:
             if newest > result.call_id:
                 return []
             erased = self.delete_resource_history(name, resource) if self.history(name, resource) else []
-            return [*erased, *last_roles.after_lost(self.document, self.id_of(name), result.operation)]
+            return [*erased, *last_known_roles.after_lost(self.document, self.id_of(name), result.operation)]
         record = _record(name, result)
         requests = [*live_migrations.ended_by(self, name, result), *self._enter(name, result, record)]
         if result.operation.interval_ms and status.failed(record):
@@ -295,11 +295,14 @@ class CibView:
             if results and not state.unknown:
                 resources.append((_resource(results[-1]), tuple(_record(name, result) for result in results)))
         node_id = self.id_of(name)
-        return [*status.replace_history(node_id, resources), *last_roles.from_table(self.document, node_id, table)]
+        return [
+            *status.replace_history(node_id, resources),
+            *last_known_roles.from_table(self.document, node_id, table),
+        ]
 
     def erase_for_probe(self, name: str, resource: str) -> list[Request]:
         """Erase a resource's history on a node, but keep the fact that the resource may be active there."""
-        role = last_roles.from_history(self.document, self.id_of(name), resource)
+        role = last_known_roles.from_history(self.document, self.id_of(name), resource)
         return [*self.delete_resource_history(name, resource), *role]
 
     def delete_resource_history(self, name: str, resource: str) -> list[Request]:

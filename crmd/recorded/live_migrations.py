@@ -18,10 +18,10 @@ from msgspec.structs import replace
 
 from cib import status
 from cib.requests import Request
-from cib.typed.status_view import HistoryEntryView
-from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.graph_actions import META, TransitionKey
-from lrmd.actions import is_probe
+from cib.typed_views.status_view import HistoryEntryView
+from crmd.recorded.remote_connection_results import CONNECTION
+from crmd.recorded.transition_actions import META, TransitionKey
+from lrmd.action_types import is_probe
 from lrmd.messages import Finished, OcfExit, OperationStatus
 from pengine.graph import ANNOUNCED
 

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 
 from cib.configuration import LAST_NODE_ID, highest_node_number, kept_node_number, known_node_id
 from cib.document import Document
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 
 
 class NodeNumbers:

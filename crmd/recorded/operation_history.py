@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.typed.status_view import HistoryEntryView
+from cib.typed_views.status_view import HistoryEntryView
 from crmd.recorded.live_migrations import without_finished_migrations
-from lrmd.actions import is_expected
+from lrmd.action_types import is_expected
 from lrmd.messages import Finished, OcfExit, ResourceState, ResourceTable
 
 Place = tuple[str, str, int]

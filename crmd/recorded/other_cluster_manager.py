@@ -17,8 +17,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from cib.configuration import ConfiguredNode
-from cib.values.other_cluster_manager import ENGINE, LIFE, OTHER_MANAGER, from_text
-from crmd.recorded.left_running import without
+from cib.values.other_manager_attribute import ENGINE, LIFE, OTHER_MANAGER, from_text
+from crmd.recorded.resources_left_running import without
 from pengine.graph import PSEUDO_EVENT, Action, Graph
 
 

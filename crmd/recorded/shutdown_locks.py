@@ -16,10 +16,10 @@ from __future__ import annotations
 from cib.configuration import resources
 from cib.requests import Request
 from cib.status import HistoryResource, record_shutdown_lock
-from cib.typed.status_view import shutdown_lock, shutdown_locks
+from cib.typed_views.status_view import shutdown_lock, shutdown_locks
 from cib.values.scalars import leading_integer
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.graph_actions import SHUTDOWN_LOCK
+from crmd.recorded.transition_actions import SHUTDOWN_LOCK
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
 
 _STOPPED = (("stop", OcfExit.OK), ("monitor", OcfExit.NOT_RUNNING))

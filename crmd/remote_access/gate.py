@@ -19,7 +19,7 @@ import msgspec
 from crmd.log import NoteLog
 from crmd.messages import Failed
 from crmd.remote_access.credential_files import USERS, UnusableFile, server_context, stamp, users_of
-from crmd.remote_access.limits import AddressLimits, block_of
+from crmd.remote_access.login_limits import AddressLimits, block_of
 from crmd.remote_access.session import Authenticated, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
 from crmd.remote_access.users import RemoteUsers
 from ipc import exit_codes

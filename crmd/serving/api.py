@@ -61,17 +61,17 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
-from crmd.requester import Requester, one_line
+from crmd.request_origin import Requester, one_line
 from crmd.serving import audit, dry_runs
-from crmd.serving.disk_status import DiskReader
+from crmd.serving.cib_secret_masking import MaskedCib
+from crmd.serving.client_quotas import CONNECTIONS_MAX, QuotaExceeded
 from crmd.serving.fair_semaphore import FairSemaphore
 from crmd.serving.listener import LARGE_BYTES, ClientAcceptor, ToolClient, subject_of, unread_text
-from crmd.serving.masked_cib import MaskedCib
-from crmd.serving.query_process import AT_ONCE, QueryProcesses
-from crmd.serving.quotas import CONNECTIONS_MAX, QuotaExceeded
 from crmd.serving.remote_node_channels import MachineChannel
 from crmd.serving.remote_node_permissions import authorise_remote_request
+from crmd.serving.sbd_drbd_status import DiskReader
 from crmd.serving.subscription import LocalCib, ReadableCib, Subscription
+from crmd.serving.xpath_query_process import AT_ONCE, QueryProcesses
 from crmd.wire import MalformedClientMessage, decode_request
 from heartbeat.messages import Status
 from ipc import exit_codes

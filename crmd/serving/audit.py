@@ -29,7 +29,7 @@ from crmd.messages import (
     RunCommand,
     UpdateAttribute,
 )
-from crmd.requester import Requester, one_line
+from crmd.request_origin import Requester, one_line
 from heartbeat.file_changes import (
     AddKey,
     AddNode,

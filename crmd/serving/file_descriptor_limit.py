@@ -6,7 +6,7 @@ import errno
 import resource
 from collections.abc import Callable, Mapping
 
-from crmd.serving.quotas import CONNECTIONS_MAX
+from crmd.serving.client_quotas import CONNECTIONS_MAX
 from ipc.log.record import Note
 
 OTHERS = 512

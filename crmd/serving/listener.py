@@ -14,9 +14,9 @@ import msgspec
 
 from cib.access.acls import EXEMPT, Subject
 from crmd.messages import ActFor, CibApplied, ClientReply, ClusterState, Failed
-from crmd.requester import NAME_MAX, UNKNOWN_PROGRAM, Requester, one_line, program_name
-from crmd.serving.masked_cib import MaskedCib
-from crmd.serving.quotas import CONNECTIONS_MAX, SILENT_S, ConnectionSlot, QuotaExceeded, UserQuotas
+from crmd.request_origin import NAME_MAX, UNKNOWN_PROGRAM, Requester, one_line, program_name
+from crmd.serving.cib_secret_masking import MaskedCib
+from crmd.serving.client_quotas import CONNECTIONS_MAX, SILENT_S, ConnectionSlot, QuotaExceeded, UserQuotas
 from crmd.serving.remote_node_channels import MachineChannel
 from crmd.serving.subscription import Subscription
 from crmd.wire import encode, number_of

@@ -16,9 +16,9 @@ from cib.access.acls import Subject
 from cib.access.private_attributes import rights_to
 from cib.errors import CibError
 from cib.patches.patch import Patch
-from cib.typed.changes import deleted_attributes
+from cib.typed_views.change_events import deleted_attributes
 from crmd.events import ClientAsked, ToClient
-from crmd.member.follower import Follower
+from crmd.member.dc_follower import Follower
 from crmd.member.membership import KnownMembership
 from crmd.member.private_attributes import limit_error
 from crmd.messages import ClientReply, Failed, PrivateValues, QueryPrivate, UpdateAttribute

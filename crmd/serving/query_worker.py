@@ -1,4 +1,4 @@
-"""The worker process that answers one expensive query or dry run for `crmd.serving.query_process`."""
+"""The worker process that answers one expensive query or dry run for `crmd.serving.xpath_query_process`."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ METADATA_TIMEOUT_MS = 30_000
 NUMBER_BITS = 20
 """The shift that turns the controller's start time in milliseconds into its first request number."""
 OPEN_MAX = 10_000
-"""The maximum number of unanswered requests. The quotas in `crmd.serving.quotas` are lower."""
+"""The maximum number of unanswered requests. The quotas in `crmd.serving.client_quotas` are lower."""
 
 
 class ToolWrite(msgspec.Struct, frozen=True, tag=True):

@@ -6,7 +6,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from cib.access.rights_summary import Part
+from cib.access.user_permission_summary import Part
 from cib.errors import CibError
 from cib.requests import Request
 from crmd.messages import CibChanged, CibContent, ClientReply, ClusterState, Failed

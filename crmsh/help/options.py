@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
-from cib.catalogue.setting import Setting
 from cib.catalogue.value_checks import any_of
 
 _VALUES = {

@@ -9,8 +9,8 @@ from crmsh.invocation.shadow_copies import shadow_path
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
-from manage.backend import Backend, FileBackend, LiveBackend
-from manage.common.failure import Failure
+from manage.cib_backend import Backend, FileBackend, LiveBackend
+from manage.common.tool_error import Failure
 
 
 def acting_user() -> str:

@@ -21,7 +21,6 @@ from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
 from ipc.files.permissions import private
 from ipc.version import VERSION
-from manage.common.failure import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.common.option_parser import (
     FEATURES,
     FOLLOWED_RELEASE,
@@ -33,6 +32,7 @@ from manage.common.option_parser import (
     help_text,
     parse,
 )
+from manage.common.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.common.xml_result import XmlTag, envelope, finish
 
 INTERRUPTED = 130

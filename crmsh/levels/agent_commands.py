@@ -5,15 +5,15 @@ from __future__ import annotations
 import os
 from itertools import product
 
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from lrmd.messages import AgentName, Operation
-from manage.actions.node_commands import run_on
+from manage.actions.run_on_nodes import run_on
 from manage.agents.agent_process import LocalAgentResult, run_agent_locally
 from manage.agents.manual_operations import UNNAMED, format_operation_result, operation_of, primitive_of
 from manage.agents.ocf_conformance import check_conformance
 from manage.common.option_parser import named_values
 from manage.language.agent_names import find_agent
-from manage.language.objects import AgentSpec
+from manage.language.parsed_objects import AgentSpec
 from manage.status.queries import active_nodes
 
 _CHECK_MS = 20_000

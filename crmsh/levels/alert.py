@@ -9,10 +9,10 @@ from crmd.alerts.agent_runner import AlertRun, run, user
 from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
 from crmd.alerts.events import KINDS, OWN_KINDS, AlertEvent, Kind, example_event
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from ipc.files.node_directories import NodeDirectories
 from lrmd.agent_environment import base_environment
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 
 
 def test(session: ShellSession, arguments: list[str]) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from crmsh.levels import configure
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from manage.configuration.assist_commands import make_template, make_weak_bond
 
 

@@ -6,25 +6,25 @@ import secrets
 from datetime import UTC, datetime
 from pathlib import Path
 
-from cib.disk.archive_listing import archived
+from cib.disk.archived_versions import archived
 from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import Element, children, clone, parse_xml, to_line
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmd.client import ClientError
 from crmsh.invocation.cib_selection import file_backend, live_backend, open_backend
 from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_names, shadow_path
+from crmsh.levels.autocommit import FORCE_WORDS
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.dry_run import dry_run_backend_for
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
-from crmsh.levels.immediate_changes import FORCE_WORDS
 from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
-from ipc.text.integers import is_number
-from manage.backend import Backend, BackendError
+from ipc.text.integer_parsing import is_number
+from manage.cib_backend import Backend, BackendError
 from manage.common.compression import read_file
-from manage.common.language_errors import did_you_mean
-from manage.configuration.removed_while_running import predict_removal, removed_running_primitives
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
 from manage.text_diff import configuration_differences
 
 LIVE, UNNAMED = "live", "tmp"

@@ -10,13 +10,14 @@ from cib.tree.xml import MalformedXml, parse_xml, to_text
 from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
 from crmsh.invocation.cib_selection import file_backend
 from crmsh.invocation.shadow_copies import shadow_path
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.completion_sources import source
 from crmsh.tools import crm_simulate
-from ipc.text.integers import is_number
-from manage.backend import Backend, BackendError, FileBackend
-from manage.common.language_errors import did_you_mean
+from ipc.text.integer_parsing import is_number
+from manage.cib_backend import Backend, BackendError, FileBackend
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import UsageError
+from manage.simulation.editable_status import StatusCopy
 from manage.simulation.injected_events import (
     ACTIVATING,
     FAILING,
@@ -30,7 +31,6 @@ from manage.simulation.injected_events import (
     ResultInjected,
     TicketModified,
 )
-from manage.simulation.status_copy import StatusCopy
 from manage.status.queries import active_nodes
 
 EXIT_CODES = ("success", "generic", "args", "unimplemented", "perm", "installed", "configured", "not_running",

@@ -12,16 +12,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from crmd.client_errors import ClientError
+from crmsh.levels.command_framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import with_confirmation_flags
-from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from heartbeat.cluster_queries import FORCE_VARIABLE
 from ipc import entry_points
 from ipc.lazy_import import on_demand
-from ipc.text.integers import is_number
-from manage.actions.editing import set_property
-from manage.actions.node_commands import is_local_node, known_nodes, put_file, run_on
-from manage.backend import BackendError
+from ipc.text.integer_parsing import is_number
+from manage.actions.edit_configuration import set_property
+from manage.actions.run_on_nodes import is_local_node, known_nodes, put_file, run_on
+from manage.cib_backend import BackendError
 from manage.text_diff import differences
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     )
     from crmsh.shell import value_completion
     from host.corosync import local_corosync as corosync_here
-    from host.corosync import processes as corosync_processes
+    from host.corosync import service_control as corosync_processes
 else:
     cluster_adopt = on_demand("crmsh.levels.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.cluster_backup")
@@ -63,7 +63,7 @@ else:
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
     corosync_here = on_demand("host.corosync.local_corosync")
-    corosync_processes = on_demand("host.corosync.processes")
+    corosync_processes = on_demand("host.corosync.service_control")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.key_rotation")
     node_removal = on_demand("crmsh.levels.node_removal")

@@ -8,17 +8,17 @@ import time
 from cib.configuration import nodes
 from cib.document import Document
 from crmsh.levels import cluster_adopt_heartbeat
+from crmsh.levels.cluster_migration_helpers import refuse, run_step, wait_for_controller
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.migration_steps import refuse, run_step, wait_for_controller
 from heartbeat.messages import Member, Status
 from host.adoption import (
     cib_secrets,
-    departure_marks,
     from_heartbeat,
     from_pacemaker,
     heartbeat_control,
+    migrated_node_attributes,
     ticket_transfer,
 )
 from host.adoption.config_conversion import our_cib
@@ -26,8 +26,8 @@ from host.adoption.from_pacemaker import PacemakerCluster
 from host.adoption.preflight import KEEP
 from host.joining.member_admission import ask_status
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.editing import set_property
-from manage.backend import BackendError
+from manage.actions.edit_configuration import set_property
+from manage.cib_backend import BackendError
 from manage.configuration.systemd_units_check import check_units
 from manage.configuration.verify import verify_cib
 
@@ -178,7 +178,9 @@ def _roll_back(session: ShellSession) -> None:
     set_property(session.backend, "maintenance-mode", "true", force=keeps_corosync)
     if keeps_corosync:
         me = Member(status.node, status.generation)
-        session.backend.apply(departure_marks.marking(Document.from_bytes(session.backend.read()), [me]), force=True)
+        session.backend.apply(
+            migrated_node_attributes.marking(Document.from_bytes(session.backend.read()), [me]), force=True
+        )
     wait_until_idle(session)
     # Check again: every node that is still a member after the mark was written has received it.
     _check_rollback(session, "it keeps running in maintenance mode")

@@ -6,13 +6,13 @@ import os
 
 from cib.document import Document
 from crmd.classic_import.to_cib import describe
+from crmsh.levels.cluster_migration_helpers import refuse, run_step, wait_for_controller
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.migration_steps import refuse, run_step, wait_for_controller
 from host.adoption import from_heartbeat
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.editing import set_property
+from manage.actions.edit_configuration import set_property
 from manage.configuration.systemd_units_check import check_units
 from manage.status.queries import running_on
 

@@ -19,20 +19,20 @@ from crmsh.levels.cluster_join import (
     roll_back_interrupted_join,
 )
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
+from crmsh.levels.command_framework import DRY_RUN_OPTIONS, CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
-from crmsh.levels.framework import DRY_RUN_OPTIONS, CommandError, ShellSession
-from host.backups import creation, restoring, surviving_nodes
+from host.backups import creation, restoring, running_node_detection
 from host.backups.archive import BackupOrigin
 from host.backups.restore_plan import RestorePlan, is_address, plan_restore
-from host.joining import on_corosync
+from host.joining import corosync_join
 from host.joining.bootstrap import RUNS_S_MAX
+from host.joining.config_file_transfer import JoinFiles
 from host.joining.host_facts import other_software, this_machine
 from host.joining.messages import Finding
-from host.joining.node_files import JoinFiles
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.backend import BackendError
-from manage.common.failure import Failure
+from manage.cib_backend import BackendError
+from manage.common.tool_error import Failure
 
 _POLL_S = 0.2
 
@@ -88,7 +88,7 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
     refuse_running(session)
     nothing = "nothing was restored"
     # The Corosync package starts the daemon with a default configuration that belongs to no cluster.
-    others = other_software(but_corosync=node.ring is not None and on_corosync.foreign_conf() is None)
+    others = other_software(but_corosync=node.ring is not None and corosync_join.foreign_conf() is None)
     refuse_findings(
         session,
         [
@@ -149,15 +149,16 @@ def _survivors(node: RestorePlan, here: str) -> dict[str, bool]:
     """Return the nodes that are still running, each mapped to whether it has quorum."""
     if node.ring is None:
         return {
-            name: beat.quorate for name, beat in surviving_nodes.listen_for_heartbeats(node.config, node.keys).items()
+            name: beat.quorate
+            for name, beat in running_node_detection.listen_for_heartbeats(node.config, node.keys).items()
         }
-    return surviving_nodes.running_corosync_nodes(
+    return running_node_detection.running_corosync_nodes(
         node.config, {name: its for name, its in node.ring.addresses.items() if name != here}
     )
 
 
 def _at_old_addresses(node: RestorePlan, moved: Mapping[str, str]) -> Iterator[Finding]:
-    for address in surviving_nodes.reachable_addresses(
+    for address in running_node_detection.reachable_addresses(
         node.config, (old for old in moved if old not in moved.values())
     ):
         yield Finding(f"a node still runs at the old address {address}", "power it off first")

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from crmd.client import ClientError
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
-from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.addresses import is_link_local, on_device
+from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.file_changes import NodeNow
+from heartbeat.ip_addresses import is_link_local, on_device
 from host.health.node_consistency import Aspect, compare, refused_nodes
 from host.joining import ca_distribution
 from host.joining.host_facts import addresses_of, interfaces, other_software
@@ -23,10 +23,10 @@ from host.joining.messages import Finding
 from host.joining.mtu_check import AddressPair, about_packets
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
-from manage.backend import BackendError
-from manage.common.remedy import Remedy
-from manage.status.finding import RISK, WELL, WRONG
-from manage.status.finding import Finding as Line
+from manage.cib_backend import BackendError
+from manage.common.suggested_fix import Remedy
+from manage.status.health_finding import RISK, WELL, WRONG
+from manage.status.health_finding import Finding as Line
 
 
 def check(session: ShellSession, arguments: list[str]) -> None:

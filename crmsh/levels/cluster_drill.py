@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
-from manage.common.language_errors import did_you_mean
-from manage.drill import text
-from manage.drill.evidence import gather
-from manage.drill.forecast import Forecaster, abbreviated_list
-from manage.status.finding import WRONG
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.drill import forecast_output
+from manage.drill.failover_forecast import Forecaster, abbreviated_list
+from manage.drill.forecast_inputs import gather
+from manage.status.health_finding import WRONG
 
 if TYPE_CHECKING:
     from crmsh.levels import cluster_drill_live, cluster_drill_random
@@ -49,11 +49,11 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     forecaster = Forecaster(session.backend.parsed(), gather(session.backend), now)
     if named := [_online(forecaster, word) for word in arguments if word not in _FLAGS]:
         loss = forecaster.predict_node_loss(*dict.fromkeys(named))
-        session.out(_json(loss) if "--json" in arguments else "\n".join(text.details(loss, now)))
+        session.out(_json(loss) if "--json" in arguments else "\n".join(forecast_output.details(loss, now)))
         losses = [loss]
     else:
         forecast = forecaster.forecast(pairs=True if "--pairs" in arguments else None)
-        session.out(_json(forecast) if "--json" in arguments else "\n".join(text.table(forecast)))
+        session.out(_json(forecast) if "--json" in arguments else "\n".join(forecast_output.table(forecast)))
         losses = [each for each in forecast.losses if each.kind != "pair"]
     for name in sorted(accepted - {each.title for each in losses}):
         session.warning(f"drill: {_ACCEPT} '{name}' has no effect, because the forecast has no such single loss")

@@ -14,15 +14,15 @@ import msgspec
 
 from cib.configuration import voteless_nodes, voters
 from crmd.client import names_server
-from crmd.drill_mark import KINDS, Kind
 from crmd.incidents.records import Step
+from crmd.running_drill_record import KINDS, Kind
+from crmsh.levels.command_framework import DRY_RUN_OPTIONS, YES, CommandError, ShellSession
 from crmsh.levels.confirmations import FORCE, can_prompt, require_live_cib
-from crmsh.levels.framework import DRY_RUN_OPTIONS, YES, CommandError, ShellSession
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
-from manage.common.remedy import advise
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.suggested_fix import advise
+from manage.common.tool_error import Failure
 from manage.drill.live import report, runner
 from manage.drill.live.report import Plan
 

@@ -13,14 +13,14 @@ import msgspec
 from crmd.client import names_server
 from crmsh.invocation.cib_selection import live_backend
 from crmsh.invocation.shadow_copies import shadow_path
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import FILE_BYTES_MAX
 from host.corosync import local_corosync
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.failure import Failure
-from manage.drill import random_text
-from manage.drill.evidence import Evidence, gather
+from manage.common.tool_error import Failure
+from manage.drill import random_drill_output
+from manage.drill.forecast_inputs import Evidence, gather
 from manage.drill.random_drill import SEEDS, Tally, fencing_times, run_simulator
 from manage.drill.random_messages import Played, Request
 
@@ -49,7 +49,7 @@ def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
         whole = msgspec.to_builtins(tally) | ({"chains": last.chains} if last is not None else {})
         session.out(msgspec.json.format(msgspec.json.encode(whole)).decode())
     else:
-        session.out("\n".join(random_text.report(tally, last)))
+        session.out("\n".join(random_drill_output.report(tally, last)))
     if tally.found:
         raise CommandError(f"the drill found {len(tally.found)} problem{'s' * (len(tally.found) > 1)}")
     if not is_whole:

@@ -1,8 +1,8 @@
 """`crm cluster engine`: show the cluster stack, or switch it without stopping resources.
 
-The initiating node runs the steps of `host.adoption.stack_change` on every node, using `--step`. The last step closes
-the connection that requested it, so it runs detached. Marks in the configuration record the change in progress and keep
-both partitions inactive until they have merged.
+The initiating node runs the steps of `host.adoption.cluster_stack_switch` on every node, using `--step`. The last step
+closes the connection that requested it, so it runs detached. Marks in the configuration record the change in progress
+and keep both partitions inactive until they have merged.
 """
 
 from __future__ import annotations
@@ -18,31 +18,31 @@ import msgspec
 
 from cib.configuration import cluster_options, nodes, voters
 from cib.document import Document
-from cib.settings import delete_node_attribute
-from cib.values.other_cluster_manager import ENGINE, OTHER_MANAGER, from_text
+from cib.property_requests import delete_node_attribute
+from cib.values.other_manager_attribute import ENGINE, OTHER_MANAGER, from_text
 from crmd.client import Client, ClientError
+from crmsh.levels.cluster_migration_helpers import run_step
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.migration_steps import run_step
 from crmsh.tools.heartbeat_status import ask_heartbeat
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.corosync.messages import GROUP
 from heartbeat.messages import Engine, Member, Status
-from host.adoption import cpg_groups, departure_marks, stack_change, stack_conversion
+from host.adoption import cluster_stack_switch, cpg_groups, migrated_node_attributes, stack_config_conversion
+from host.adoption.cluster_stack_switch import RingFiles
 from host.adoption.config_conversion import deadtime_s
-from host.adoption.stack_change import RingFiles
 from host.backups.creation import stored_document
 from host.corosync.node_list import KEY_BYTES, PORT_DEFAULT
-from host.install.locations import own_program
+from host.install.installed_paths import own_program
 from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.safe_decoding import from_json
-from manage.actions.node_commands import command_error_text, is_local_node, run_on
-from manage.backend import BackendError
-from manage.configuration.corosync_dependents import corosync_dependent_service
+from manage.actions.run_on_nodes import command_error_text, is_local_node, run_on
+from manage.cib_backend import BackendError
+from manage.configuration.resources_needing_corosync import corosync_dependent_service
 
 _STEP = "--step"
 _COMMAND = ("pacekeeper", "crm", "cluster", "engine")
@@ -60,7 +60,9 @@ def engine(session: ShellSession, arguments: list[str]) -> None:
     reject_on_remote_node("engine")
     directories, status = NodeDirectories.from_environment(), _status()
     if not arguments:
-        session.out(status.engine if status else run_step(lambda: stack_change.configuration(directories)).engine)
+        session.out(
+            status.engine if status else run_step(lambda: cluster_stack_switch.configuration(directories)).engine
+        )
         return
     wanted = next((each for each in ENGINES if each == arguments[0]), None)
     if wanted is None or (arguments[1:] and (len(arguments) != 3 or arguments[1] != _STEP)):
@@ -118,7 +120,9 @@ def _change(
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
     _on_all(names, wanted, "prepare", msgspec.json.encode(ring))
     wait_until_idle(session)
-    session.backend.apply(departure_marks.marking(Document.from_bytes(session.backend.read()), members, wanted))
+    session.backend.apply(
+        migrated_node_attributes.marking(Document.from_bytes(session.backend.read()), members, wanted)
+    )
     wait_until_idle(session)
     # Every node that is still a member after the marks were written has received them.
     status, document = _status(), Document.from_bytes(session.backend.read())
@@ -157,7 +161,7 @@ def _native_stack_obstacles(document: Document) -> Iterator[Finding]:
     for each in document.root.iter("primitive", "template"):
         if what := corosync_dependent_service(each):
             yield Finding(f"resource {each.get('id')} is {what}, which requires Corosync", "stop and delete it first")
-    if model := run_step(stack_change.ring).quorum_device:
+    if model := run_step(cluster_stack_switch.ring).quorum_device:
         yield Finding(
             f"a quorum device ({model}) is configured", "remove it first; you can replace it with an arbiter afterwards"
         )
@@ -183,9 +187,9 @@ def _preview(
     directories: NodeDirectories,
 ) -> RingFiles:
     """Print the settings of the new stack, and return the files that all nodes need for it."""
-    config = run_step(lambda: stack_change.configuration(directories))
+    config = run_step(lambda: cluster_stack_switch.configuration(directories))
     if wanted == "heartbeat":
-        corosync = run_step(stack_change.ring)
+        corosync = run_step(cluster_stack_switch.ring)
         for node in corosync.nodes:
             session.out(f"{node.name or node.addresses[0]}: {', '.join(node.addresses)}")
         session.out(
@@ -194,9 +198,9 @@ def _preview(
         for name in corosync.of_votes:
             session.warning(f"corosync.conf: {name} is not migrated: each node has one vote")
         return RingFiles()
-    ids = stack_conversion.node_ids([node for node in nodes(document) if node.uname in addresses])
+    ids = stack_config_conversion.node_ids([node for node in nodes(document) if node.uname in addresses])
     name = cluster_options(document).values.get("cluster-name") or "hacluster"
-    text = run_step(lambda: stack_conversion.corosync_conf(name, config, ids, addresses))
+    text = run_step(lambda: stack_config_conversion.corosync_conf(name, config, ids, addresses))
     for member, number in ids.items():
         session.out(f"{member}: id {number}, {', '.join(addresses[member])}")
     ports = f"one UDP port per link, starting at {PORT_DEFAULT}"
@@ -228,7 +232,7 @@ def _resume_change(
     )
     if not stays:
         _refuse(list(_outside_maintenance(document)))
-        run_step(lambda: stack_change.refuse_unprepared(directories))
+        run_step(lambda: cluster_stack_switch.refuse_unprepared(directories))
         if session.dry_run:
             return
         can_prompt(session)
@@ -237,7 +241,7 @@ def _resume_change(
         # Try to preserve the attributes set by agents. The existing marks already keep all nodes inactive.
         with suppress(BackendError):
             if members:
-                session.backend.apply(departure_marks.marking(document, members, wanted), force=True)
+                session.backend.apply(migrated_node_attributes.marking(document, members, wanted), force=True)
         _switch(session, wanted, here, directories)
     session.info(
         f"run 'crm cluster engine {wanted}' on {', '.join(away) or 'the other nodes'}, unless that stack "
@@ -268,7 +272,7 @@ def _switch(session: ShellSession, wanted: Engine, names: Sequence[str], directo
         if ran.code:
             session.warning(f"{ran.node}: {command_error_text(ran)}")
     if _spawn_switch(wanted, directories).wait():
-        said = (directories.log / stack_change.LOG).read_text(errors="replace").splitlines()
+        said = (directories.log / cluster_stack_switch.LOG).read_text(errors="replace").splitlines()
         raise CommandError(f"this node failed to start with {wanted}", (*said, *_recovery_hints(wanted, "here")))
 
 
@@ -281,7 +285,7 @@ def _wait_for_all(session: ShellSession, wanted: Engine, names: Sequence[str], d
             )
         if time.monotonic() > until:
             late = ", ".join(sorted(missing))
-            text = f"{late} did not rejoin: see {directories.log / stack_change.LOG} there for the reason"
+            text = f"{late} did not rejoin: see {directories.log / cluster_stack_switch.LOG} there for the reason"
             raise CommandError(text, _recovery_hints(wanted, f"on {late}"), exit_codes.TIMEOUT)
         time.sleep(_POLL_S)
         with suppress(ClientError), Client.connect() as client:
@@ -306,15 +310,15 @@ def _recovery_hints(wanted: Engine, where: str) -> tuple[str, ...]:
 def _run_step(session: ShellSession, step: str, wanted: Engine, directories: NodeDirectories) -> None:
     match step:
         case "look":
-            session.out(" ".join(stack_change.check_can_switch(wanted, directories)))
+            session.out(" ".join(cluster_stack_switch.check_can_switch(wanted, directories)))
         case "prepare":
             try:
                 ring = from_json(sys.stdin.buffer.read(4 << 20), RingFiles)
             except msgspec.MsgspecError as error:
                 raise CommandError(f"engine: invalid input for the internal option {_STEP}: {error}") from None
-            stack_change.prepare(wanted, ring, directories)
+            cluster_stack_switch.prepare(wanted, ring, directories)
         case "begin":
-            stack_change.refuse_unprepared(directories)
+            cluster_stack_switch.refuse_unprepared(directories)
             _spawn_switch(wanted, directories).returncode = 0  # detached: do not wait for the process
         case "switch":
             time.sleep(_ANSWER_S)
@@ -324,16 +328,16 @@ def _run_step(session: ShellSession, step: str, wanted: Engine, directories: Nod
                     "this node was not switched, because its stored CIB does not record a stack change "
                     "in maintenance mode"
                 )
-            stack_change.switch(wanted, directories)
+            cluster_stack_switch.switch(wanted, directories)
         case "forget":
-            stack_change.clean_up(directories)
+            cluster_stack_switch.clean_up(directories)
         case _:
             raise CommandError(f"engine: unknown step '{step}' for the internal option {_STEP}")
 
 
 def _spawn_switch(wanted: Engine, directories: NodeDirectories) -> subprocess.Popen[bytes]:
     """Start the `switch` step in a process that outlives the node's daemons and the user's login session."""
-    with (directories.log / stack_change.LOG).open("wb") as log:
+    with (directories.log / cluster_stack_switch.LOG).open("wb") as log:
         command = [str(own_program()), *_COMMAND[1:], wanted, _STEP, "switch"]
         return subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", start_new_session=True

@@ -6,13 +6,13 @@ import time
 
 from msgspec.structs import replace
 
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import CommandError, ShellSession
-from manage.actions.editing import ActionError
+from manage.actions.edit_configuration import ActionError
 from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
 from manage.actions.fence_node import fence_now
-from manage.backend import own_name
+from manage.cib_backend import own_name
 from manage.simulation.node_loss import loss_of
 from stonith.device import is_same_node
 

@@ -6,10 +6,10 @@ import time
 
 import msgspec
 
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from host.health.runner import examine
-from manage.status.checks import check_results
-from manage.status.finding import WELL, WRONG
+from manage.status.health_check_results import check_results
+from manage.status.health_finding import WELL, WRONG
 
 _QUIET = ("--quiet", "-q")
 

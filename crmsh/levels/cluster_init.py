@@ -22,20 +22,20 @@ from crmsh.levels.cluster_join import (
     refuse_running,
     roll_back_interrupted_join,
 )
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
-from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.addresses import canonical_address, is_link_local, on_device
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.corosync_nodes import LINKS_MAX
+from heartbeat.ip_addresses import canonical_address, is_link_local, on_device
 from heartbeat.messages import Engine
 from host.corosync import local_corosync
 from host.joining.bootstrap import create_cluster, first_files
+from host.joining.config_file_transfer import JoinFiles
 from host.joining.host_facts import interfaces, other_software
+from host.joining.interface_matching import networks
 from host.joining.invitation_control import VALID_MIN
 from host.joining.join_checks import about_name
-from host.joining.links import networks
 from host.joining.messages import Interface
-from host.joining.node_files import JoinFiles
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.fence_agent_detection import suggest_agents
 

@@ -12,29 +12,29 @@ from cib.configuration import nodes
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node, report_joined
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
-from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.addresses import on_device
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
 from heartbeat.corosync import config_files
+from heartbeat.ip_addresses import on_device
 from heartbeat.messages import Engine
 from host.install.errors import InstallError
 from host.install.system_setup import claim
-from host.joining import ca_distribution, node_service, on_corosync, remoted_control
+from host.joining import ca_distribution, corosync_join, node_service_control, remoted_control
+from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.connection import PORT_DEFAULT, InviterConnection, JoinRefused, NotTrusted, connect
 from host.joining.host_facts import other_software, remote_port_conflicts
 from host.joining.invitation import Kind
 from host.joining.invitation_control import VALID_MIN, VALID_MIN_MAX, invite, withdraw
 from host.joining.join_checks import about_name
 from host.joining.member_admission import MemberAdmission
-from host.joining.member_client import JoinFindings, examine, has_joined, join_as_member, roll_back_join
 from host.joining.messages import Finding, RemoteOffer
-from host.joining.node_files import HA_CF, JoinFiles
-from host.joining.remote_admission import check_remote_name, refuse_earlier_versions
-from host.joining.remote_client import join_as_remote
+from host.joining.new_node_client import JoinFindings, examine, has_joined, join_as_member, roll_back_join
+from host.joining.remote_node_admission import check_remote_name, refuse_earlier_versions
+from host.joining.remote_node_client import join_as_remote
 from host.joining.token import InvalidToken, JoinToken
 from ipc.files.node_directories import NodeDirectories
-from manage.backend import BackendError
+from manage.cib_backend import BackendError
 
 VALID = "--valid"
 _WITHDRAW = "--withdraw"
@@ -166,7 +166,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
         session.warning(
             f"{error}: until 'pacekeeper place' succeeds, programs may call the tools of another cluster manager"
         )
-    if not (remoted_control.enable(wanted=True) if is_remote else node_service.enable()):
+    if not (remoted_control.enable(wanted=True) if is_remote else node_service_control.enable()):
         command = "crm cluster start" if is_remote else "heartbeat start"
         session.warning(f"the cluster could not be enabled at boot: run '{command}' after each boot")
 
@@ -231,7 +231,7 @@ def corosync_conflicts(engine: Engine) -> list[Finding]:
 
     The Corosync package starts the daemon with a default configuration, which is no conflict for the Corosync stack.
     """
-    if engine == "corosync" and on_corosync.foreign_conf() is None:
+    if engine == "corosync" and corosync_join.foreign_conf() is None:
         return []
     others = set(other_software(but_corosync=True))
     return [each for each in other_software(only_running=engine == "corosync") if each not in others]
@@ -239,7 +239,7 @@ def corosync_conflicts(engine: Engine) -> list[Finding]:
 
 def confirm_corosync_files(session: ShellSession) -> None:
     """Ask before replacing another cluster's corosync.conf. Raise CommandError if the user does not confirm."""
-    path = on_corosync.foreign_conf()
+    path = corosync_join.foreign_conf()
     can_prompt(session)
     if path is not None and not session.confirm(f"{path} belongs to another cluster. Move it and its key aside?"):
         raise CommandError(

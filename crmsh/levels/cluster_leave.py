@@ -8,19 +8,19 @@ from cib.configuration import voters
 from crmd.client import ClientError
 from crmd.remote_access.remote_node_certificates import is_remote_machine
 from crmsh.levels import cluster_on_corosync, cluster_remote_nodes
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt, with_confirmation_flags
-from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, host
 from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
 from host.corosync import local_corosync
-from host.corosync.rollout import Rollout
+from host.corosync.config_rollout import Rollout
 from host.joining.node_removal import leave_cluster
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.editing import edit
+from manage.actions.edit_configuration import edit
 from manage.actions.nodes import change_attribute, remove_node
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
-from manage.backend import BackendError, own_name
+from manage.cib_backend import BackendError, own_name
 from manage.status.queries import running_on
 
 

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from crmd.client import Client, ClientError
 from crmd.remote_access.remote_node_certificates import is_remote_machine
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from host.joining.membership_lock import MembershipLock, pause
 from ipc.files.node_directories import NodeDirectories
 

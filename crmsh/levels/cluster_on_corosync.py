@@ -5,16 +5,16 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.config.corosync_conf import BadConf
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.corosync import service_control, timeouts
 from host.corosync import local_corosync, node_list
-from host.corosync.rollout import Rollout
+from host.corosync.config_rollout import Rollout
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.backend import BackendError
+from manage.cib_backend import BackendError
 
 TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
 

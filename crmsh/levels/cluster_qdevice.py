@@ -8,14 +8,14 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from crmsh.levels.cluster_on_corosync import warn_offline_nodes
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, host, whole_number
 from host.corosync import local_corosync, node_list, quorum_device
+from host.corosync.config_rollout import Rollout
 from host.corosync.quorum_device import Device
-from host.corosync.rollout import Rollout
 from ipc.system.linux_distribution import this_family
-from manage.actions.node_commands import command_error_text, run_on
+from manage.actions.run_on_nodes import command_error_text, run_on
 
 STAGE = "qdevice"
 _HOST, _PORT, _TIE_BREAKER = "--qnetd-hostname", "--qdevice-port", "--qdevice-tie-breaker"

@@ -8,21 +8,21 @@ from functools import partial
 
 from cib.configuration import remote_nodes
 from cib.tree.xml import children, descendants
-from cib.typed.status_view import remote_state
+from cib.typed_views.status_view import remote_state
 from crmd.client import ClientError
 from crmd.remote_access.remote_node_certificates import is_remote_machine
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import CommandError, ShellSession
 from host.joining import remoted_control
 from host.joining.messages import RemoteOffer
 from host.joining.node_removal import deconfigure_remote
-from host.joining.remote_admission import remote_names
+from host.joining.remote_node_admission import remote_names
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.editing import edit
+from manage.actions.edit_configuration import edit
 from manage.actions.nodes import delete_node_status, remove_node
 from manage.actions.resource_parameters import find_resource, set_parameter
-from manage.backend import BackendError
+from manage.cib_backend import BackendError
 from manage.configuration.delete_objects import remove_object
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import active_nodes

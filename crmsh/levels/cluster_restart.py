@@ -6,12 +6,12 @@ import os
 from collections.abc import Sequence
 
 from crmd.client import ClientError
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from host.corosync import local_corosync
-from host.restarting.facts import corosync_start_errors, gather
+from host.restarting.cluster_facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
-from manage.actions.node_commands import is_local_node
-from manage.backend import BackendError
+from manage.actions.run_on_nodes import is_local_node
+from manage.cib_backend import BackendError
 
 
 def check(session: ShellSession, nodes: Sequence[str]) -> bool:

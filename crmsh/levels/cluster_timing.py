@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmsh.levels import cluster_on_corosync
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
 from host.corosync import local_corosync

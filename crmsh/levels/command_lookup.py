@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from crmsh.levels.framework import Command, Level, level_below
+from crmsh.levels.command_framework import Command, Level, level_below
 from manage.language.keywords import KEYWORDS
 from manage.language.word_splitting import Word
 

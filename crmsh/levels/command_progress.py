@@ -8,12 +8,12 @@ from functools import partial
 
 from cib.errors import CibError
 from crmd.client import ClientError
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from manage.actions import wait_idle
-from manage.actions.change_outcome import StateBeforeChange, outcome
-from manage.actions.restarting import RestartProgress
+from manage.actions.change_result_summary import StateBeforeChange, outcome
+from manage.actions.resource_restart import RestartProgress
 from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, plans_of
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 REPORTED_BYTES_MAX = 500_000
 """The largest CIB for which the outcome is reported without -w. The scheduler run would take too long above it."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.resource import LEVEL as RESOURCE
 from ipc.lazy_import import on_demand
-from manage.configuration.object_order import as_loaded
+from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.show import in_document_order, select, text_of, xml_of
 from manage.language.keywords import is_object_word
 from manage.language.word_splitting import Word

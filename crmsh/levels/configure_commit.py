@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import reporting_outcome
 from crmsh.levels.dry_run import run_dry
-from crmsh.levels.framework import CommandError, ShellSession
 from ipc.lazy_import import on_demand
-from manage.backend import BackendError
+from manage.cib_backend import BackendError
 from manage.configuration.agents_check import SHORT_TIMEOUT, as_warnings, check_agent
 from manage.configuration.commit import Conflict
 from manage.configuration.commit import commit as write
 from manage.configuration.precommit_checks import consequences, problems, stopped_by
-from manage.configuration.removed_while_running import predict_removal, removed_running_primitives
 from manage.configuration.resources_check import check_resources, missing_monitors
+from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.word_splitting import split_words
 

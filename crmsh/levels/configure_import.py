@@ -6,15 +6,15 @@ import os
 import sys
 
 from cib.tree.xml import to_line
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.dry_run_backend import effects
 from manage.common.compression import read_file
 from manage.common.text_files import piped
 from manage.configuration.show import changed_objects, text_of
 from manage.importers.apply import apply_proposal, put_files, unmet_requirements
-from manage.importers.formats import propose
+from manage.importers.format_detection import propose
 from manage.importers.proposal import Proposal, Source, format_preview_notes
 
 

@@ -6,20 +6,20 @@ import subprocess
 import sys
 from urllib.request import urlopen
 
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.shell.editor_files import save_masked, text_to_edit
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.shell.editor_temp_files import save_masked, text_to_edit
 from crmsh.shell.external_programs import edit_file
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.common.text_files import is_xml, piped, text_of
+from manage.common.tool_error import Failure
 from manage.configuration.load_files import configuration_of, load_xml, parse_text
 from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
-from manage.configuration.object_order import as_loaded
+from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.show import changed_objects, in_document_order, select, xml_of
 from manage.configuration.show import text_of as shown
-from manage.language.objects import ConfigurationObject
+from manage.language.parsed_objects import ConfigurationObject
 from manage.language.typo_warnings import warnings_for_object
 
 

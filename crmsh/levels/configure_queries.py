@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from cib.document import Document
 from cib.tree.xml import to_line
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.shell.external_programs import draw
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.advised_timeouts import apply_advised_timeouts, operation_lines
 from manage.configuration.graphviz_output import dot_of
-from manage.configuration.plan import actions_of, capacities_of, explanation_of, plan_of, scores_of
+from manage.configuration.predicted_actions import actions_of, capacities_of, explanation_of, plan_of, scores_of
 from manage.configuration.properties import PROPERTY_DEFAULTS, property_value
 from manage.text_diff import configuration_differences
 

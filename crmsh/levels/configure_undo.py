@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from cib.disk.archive_listing import ArchivedCib
-from crmsh.levels.framework import CommandError, ShellSession
+from cib.disk.archived_versions import ArchivedCib
+from crmsh.levels.command_framework import CommandError, ShellSession
 from ipc.files.node_directories import NodeDirectories
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from manage.configuration.archived_versions import checkpoints as checkpoints_of
 from manage.configuration.archived_versions import load_version, read_archived_versions
 

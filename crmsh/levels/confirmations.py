@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from functools import wraps
 
-from crmsh.levels.framework import YES, CommandError, Run, ShellSession
+from crmsh.levels.command_framework import YES, CommandError, Run, ShellSession
 
 FORCE = ("-F", "--force")
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from crmsh.invocation.shadow_copies import shadow_path
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ SUBCOMMANDS = {
 }
 """Subcommands and their descriptions. Any other first argument is a file name."""
 _TAKES_MORE = ("enable", "token", "certificate")
-_SERVER_MODULE = "console.loopback"
+_SERVER_MODULE = "console.loopback_server"
 """Imported by name, because it belongs to a higher layer and its dependencies are optional."""
 
 

@@ -17,17 +17,17 @@ from pathlib import Path
 import msgspec
 
 from crmd.remote_access.users import RemoteUsers, StoredToken, read_users, with_token, without_token
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.remote_administration import copy_to, note_missing_acl, save_users, users_text
 from host.install.system_files import CONSOLE, CONSOLE_OPTIONS
 from host.install.system_setup import prepare_console
-from host.joining.node_service import run_program
+from host.joining.node_service_control import run_program
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.node_commands import command_error_text, is_local_node, known_nodes, run_on
+from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes, run_on
 from manage.certificates import InvalidCertificate, check_custom_certificate
 from manage.common.atomic_files import write_atomically
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from pengine.local_timezone import process_zone
 
 START_S = 60.0

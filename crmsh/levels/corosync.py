@@ -12,8 +12,8 @@ from functools import wraps
 from pathlib import Path
 
 from crmsh.levels import cluster
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, Run, ShellSession, commands
 from crmsh.levels.confirmations import require_live_cib
-from crmsh.levels.framework import Command, CommandError, Completion, Level, Run, ShellSession, commands
 from crmsh.shell import external_programs
 from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_quorumtool
 from crmsh.tools.corosync_emulation import query_stack
@@ -21,13 +21,13 @@ from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, wi
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
 from heartbeat.corosync import config_files
 from host.corosync import local_corosync, node_list
-from host.corosync.change_risks import Risk, file_risks
-from host.corosync.rollout import Rollout, refuse
+from host.corosync.config_change_risks import Risk, file_risks
+from host.corosync.config_rollout import Rollout, refuse
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.node_commands import command_error_text, is_local_node, run_on
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
+from manage.actions.run_on_nodes import command_error_text, is_local_node, run_on
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 from manage.text_diff import differences
 
 _SECTIONS = ("totem", "logging", "quorum", "nodelist", "system", "resources", "nozzle", "uidgid")

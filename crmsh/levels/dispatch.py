@@ -7,9 +7,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from cib.errors import CibError
-from crmsh.levels.command_lookup import EVERYWHERE, expand_keyword, resolve_name
-from crmsh.levels.dry_run import has_side_effects, refuse_in_trial, run_dry, runs_on_copy
-from crmsh.levels.framework import (
+from crmsh.levels.command_framework import (
     CHANGE_OPTIONS,
     DRY_RUN_OPTIONS,
     Command,
@@ -19,10 +17,12 @@ from crmsh.levels.framework import (
     ShellSession,
     level_below,
 )
+from crmsh.levels.command_lookup import EVERYWHERE, expand_keyword, resolve_name
+from crmsh.levels.dry_run import has_side_effects, refuse_in_trial, run_dry, runs_on_copy
 from crmsh.levels.root import LEVEL as ROOT
 from ipc.lazy_import import on_demand
-from manage.common.failure import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.language.keywords import OBJECT_WORDS
 from manage.language.paste_errors import line_start_hint
 from manage.language.word_splitting import UnbalancedQuote, Word, split_words

@@ -10,10 +10,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from crmsh.invocation.cib_selection import reject_on_trial_copy
-from crmsh.levels.framework import Command, CommandError, ShellSession
+from crmsh.levels.command_framework import Command, CommandError, ShellSession
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
-from manage.backend import Backend
+from manage.cib_backend import Backend
 
 if TYPE_CHECKING:
     from crmsh.shell import dry_run_backend as trials

@@ -8,11 +8,11 @@ from msgspec.structs import replace
 
 from cib.configuration import fenceable_nodes
 from crmd.recorded.fencer_adapter import devices_of
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import CommandError, ShellSession
-from manage.actions.device_queries import run_locally
 from manage.actions.fence_agent_detection import SuitableAgent, suggest_agents
+from manage.actions.fence_device_queries import run_locally
 from manage.actions.fence_device_setup import (
     DeviceArguments,
     InvalidDeviceArgument,
@@ -24,7 +24,7 @@ from manage.actions.fence_device_setup import (
     questions,
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.fencing_check import devices_for, fencing_device_sets
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from textwrap import wrap
 
 from crmsh.help import texts, user_manual
-from crmsh.help.directives import directive_index, directive_page
+from crmsh.help.ha_cf_directives import directive_index, directive_page
 from crmsh.help.options import option_names, option_page, option_summaries
 from crmsh.help.search import SearchEntry, result_list, search
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, level_below
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, level_below
 from crmsh.levels.root import LEVEL as ROOT
-from heartbeat.config.reference import DIRECTIVES, IGNORED_SECTION
-from manage.common.language_errors import did_you_mean
+from heartbeat.config.ha_cf_reference import DIRECTIVES, IGNORED_SECTION
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES, usage_of
 
 SHELL_HELP = """\

@@ -6,11 +6,11 @@ import os
 import traceback
 from pathlib import Path
 
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from ipc.files.permissions import make_directory
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 
 def cache_directory() -> Path:

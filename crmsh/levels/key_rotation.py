@@ -7,10 +7,10 @@ import os
 from crmd.client_errors import ClientError
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import read_ha_cf
 from host.corosync import local_corosync
-from host.corosync.rollout import Rollout
+from host.corosync.config_rollout import Rollout
 from host.joining.ca_rotation import rotate_authority
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.key_rotation import rotate_key

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from crmsh.levels import resource_roles
 from crmsh.levels.agent_commands import run_agent_action
-from crmsh.levels.framework import Command, Level, ShellSession, commands
-from manage.actions.editing import set_property
+from crmsh.levels.command_framework import Command, Level, ShellSession, commands
+from manage.actions.edit_configuration import set_property
 
 
 def _set(session: ShellSession, arguments: list[str], value: str) -> None:

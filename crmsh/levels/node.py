@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 from cib.configuration import fenceable_nodes, voteless_nodes
 from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
+from crmsh.levels.command_framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from ipc.lazy_import import on_demand
 from manage.actions.cleanup_targets import remove_node_everywhere
-from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.fence_node import request_fencing
 from manage.actions.nodes import (
     Lifetime,
@@ -23,7 +23,7 @@ from manage.actions.nodes import (
     node_element,
     set_attribute,
 )
-from manage.backend import own_name
+from manage.cib_backend import own_name
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import node_is_online
 

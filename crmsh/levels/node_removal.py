@@ -17,24 +17,24 @@ from crmd.client import ClientError
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels import cluster_on_corosync, cluster_qdevice, cluster_remote_nodes
 from crmsh.levels.cluster_leave import change_files, evacuate_node
+from crmsh.levels.command_framework import YES, CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import YES, CommandError, ShellSession
-from heartbeat.addresses import is_loopback
 from heartbeat.config.ha_cf_editing import without_node
 from heartbeat.corosync.config_files import CONF, KEY
 from heartbeat.file_changes import RemoveNode
+from heartbeat.ip_addresses import is_loopback
 from host.corosync import local_corosync
-from host.corosync.rollout import Rollout
+from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import unused_addresses
 from host.joining.host_facts import addresses_of
 from host.joining.node_removal import REMOVED
-from host.joining.remote_admission import remote_names
+from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
-from manage.actions.node_commands import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.nodes import delete_node_status, node_element, remove_node
+from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.status.queries import node_is_online, running_on
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from crmsh.levels.agent_commands import examine_agent, validate_agent
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from manage.agents.metadata import agent_types, describe, for_device, providers_of, read_metadata, standards
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.language.agent_names import find_agent
 
 

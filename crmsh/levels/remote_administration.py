@@ -13,16 +13,16 @@ from cib.configuration import cluster_options
 from cib.requests import Request
 from crmd.remote_access.credential_files import CA, CA_KEY, DEFAULT_PORT, OWN_CA, SERVER, SESSIONS, USERS
 from crmd.remote_access.users import SALT_BYTES, is_user_name, read_users, with_certificate, with_password, without_user
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import confine, make_directory
 from manage.actions.acl_roles import NOTHING, ROLE_DESCRIPTIONS, ROLES, assign_role, remove_user_acl
-from manage.actions.editing import edit
-from manage.actions.node_commands import is_local_node, known_nodes, put_file
-from manage.backend import BackendError
+from manage.actions.edit_configuration import edit
+from manage.actions.run_on_nodes import is_local_node, known_nodes, put_file
 from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
+from manage.cib_backend import BackendError
 from manage.common.atomic_files import write_atomically
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 
 COPY_TIMEOUT_S = 60.0
 _NO_ROLE = "none"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import Command, Level, commands
+from crmsh.levels.command_framework import Command, Level, commands
 from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:

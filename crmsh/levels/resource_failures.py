@@ -7,14 +7,14 @@ import time
 from cib.values.attribute_names import base_name
 from crmd.client import ClientError
 from crmd.messages import Done
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import FORCE_WORDS, edited
+from crmsh.levels.autocommit import FORCE_WORDS, edited
+from crmsh.levels.command_framework import CommandError, ShellSession
+from manage.actions.agent_tracing import trace as let_trace
+from manage.actions.agent_tracing import untrace as end_trace
 from manage.actions.cleanup_targets import check_resource, clean_up
-from manage.actions.editing import ActionError, read_copy
+from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of, set_failcount
 from manage.actions.nodes import node_element
-from manage.actions.tracing import trace as let_trace
-from manage.actions.tracing import untrace as end_trace
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.failures import failure_lines
 from manage.status.pending_actions import describe_pending

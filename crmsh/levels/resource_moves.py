@@ -5,11 +5,11 @@ from __future__ import annotations
 import datetime
 from functools import partial
 
+from crmsh.levels.autocommit import FORCE_WORDS, edit_and_report
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import print_progress, wait_until_idle
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import FORCE_WORDS, edit_and_report
 from manage.actions import move_and_ban
-from manage.actions.editing import read_copy
+from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import clear, lifetime_end
 from manage.actions.resource_parameters import find_resource
 from manage.configuration.working_copy import WorkingCopy

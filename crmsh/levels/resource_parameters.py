@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import edit_and_report
+from crmsh.levels.autocommit import edit_and_report
+from crmsh.levels.command_framework import CommandError, ShellSession
 from ipc import exit_codes
-from manage.actions.editing import ActionError, read_copy
+from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.resource_parameters import Written, delete_parameter, find_resource, get_parameter, set_parameter
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy

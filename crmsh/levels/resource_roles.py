@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from crmsh.levels.autocommit import edit_and_report
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import print_progress
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import edit_and_report
 from ipc.lazy_import import on_demand
 from manage.actions.resource_parameters import set_meta_of
 from manage.actions.resource_roles import find_unmanaged, set_promotion
@@ -16,11 +16,11 @@ from manage.status.queries import active_nodes
 
 if TYPE_CHECKING:
     from crmsh.levels import resource_status
-    from manage.actions import restarting
-    from manage.configuration import plan
+    from manage.actions import resource_restart
+    from manage.configuration import predicted_actions
 else:
-    plan = on_demand("manage.configuration.plan")
-    restarting = on_demand("manage.actions.restarting")
+    predicted_actions = on_demand("manage.configuration.predicted_actions")
+    resource_restart = on_demand("manage.actions.resource_restart")
     resource_status = on_demand("crmsh.levels.resource_status")
 
 
@@ -59,7 +59,7 @@ def stop(session: ShellSession, arguments: list[str]) -> None:
 
 def restart(session: ShellSession, arguments: list[str]) -> None:
     """Stop resources, wait until they have stopped, and restore their previous target role."""
-    restarting.restart(
+    resource_restart.restart(
         session.backend,
         arguments,
         partial(print_progress, session),
@@ -72,7 +72,7 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
     for name in arguments:
         # the status does not record clone instance numbers
         if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):
-            reason, *_ = plan.explanation_of(data, name)
+            reason, *_ = predicted_actions.explanation_of(data, name)
             raise CommandError(f"'{name}' does not run after its restart: {reason}")
 
 

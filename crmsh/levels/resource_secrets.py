@@ -7,14 +7,14 @@ import sys
 from collections.abc import Callable
 
 from crmsh.invocation.cib_selection import reject_on_trial_copy
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.remote_administration import ask_secret
 from crmsh.levels.resource import SECRET_USAGE
 from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.node_commands import known_nodes
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
+from manage.actions.run_on_nodes import known_nodes
 from manage.actions.secrets import Secret
 from manage.configuration.working_copy import WorkingCopy
 

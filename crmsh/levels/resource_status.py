@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root_commands import report_leftover_constraints
 from crmsh.tools import crm_mon
-from crmsh.tools.resource_history import operation_lines
+from crmsh.tools.crm_resource_operations import operation_lines
 from ipc.lazy_import import on_demand
 from manage.actions.cleanup_targets import check_resource
-from manage.actions.editing import read_copy
-from manage.configuration.references import constraints_of, refers_to
+from manage.actions.edit_configuration import read_copy
+from manage.configuration.resource_references import constraints_of, refers_to
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.resource_location import location_lines
 
 if TYPE_CHECKING:
-    from manage.configuration import plan
+    from manage.configuration import predicted_actions
 else:
-    plan = on_demand("manage.configuration.plan")
+    predicted_actions = on_demand("manage.configuration.predicted_actions")
 
 
 def operations(session: ShellSession, arguments: list[str]) -> None:
@@ -61,4 +61,4 @@ def constraints(session: ShellSession, arguments: list[str]) -> None:
 
 def scores(session: ShellSession, arguments: list[str]) -> None:
     """Print each resource's placement score on each node."""
-    session.out("\n".join(plan.scores_of(session.backend.parsed())))
+    session.out("\n".join(predicted_actions.scores_of(session.backend.parsed())))

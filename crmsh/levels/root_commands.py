@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.root import STATUS_OPTIONS
 from crmsh.tools import crm_mon
 from ipc.lazy_import import on_demand
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 
 if TYPE_CHECKING:
     from crmsh.levels import configure_commit
     from crmsh.shell import report_command
-    from manage.actions import editing, move_constraints
-    from manage.configuration import plan
+    from manage.actions import edit_configuration, move_constraints
+    from manage.configuration import predicted_actions
 else:
-    editing = on_demand("manage.actions.editing")
+    edit_configuration = on_demand("manage.actions.edit_configuration")
     move_constraints = on_demand("manage.actions.move_constraints")
-    plan = on_demand("manage.configuration.plan")
+    predicted_actions = on_demand("manage.configuration.predicted_actions")
     configure_commit = on_demand("crmsh.levels.configure_commit")
     report_command = on_demand("crmsh.shell.report_command")
 
@@ -49,13 +49,13 @@ def report_leftover_constraints(session: ShellSession) -> None:
     """Report the constraints from earlier moves and bans that still restrict placement."""
     if b'"cli-' not in session.backend.read():
         return
-    for left in move_constraints.leftovers(editing.read_copy(session.backend)):
+    for left in move_constraints.leftovers(edit_configuration.read_copy(session.backend)):
         session.info(left.remedy.after(left.text))
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
     """Check the committed configuration."""
-    if configure_commit.report_problems(session, copy=editing.read_copy(session.backend)):
+    if configure_commit.report_problems(session, copy=edit_configuration.read_copy(session.backend)):
         raise CommandError("the configuration has errors")
 
 
@@ -66,4 +66,4 @@ def report(session: ShellSession, arguments: list[str]) -> None:
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
     """Explain a resource's placement, or why it does not run on a given node."""
-    session.out("\n".join(plan.explanation_of(session.backend.parsed(), *arguments)))
+    session.out("\n".join(predicted_actions.explanation_of(session.backend.parsed(), *arguments)))

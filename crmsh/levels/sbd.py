@@ -11,17 +11,17 @@ import re
 from collections.abc import Mapping
 from functools import partial
 
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.completion_sources import source
 from heartbeat.config.cluster_stack import recorded_engine
 from heartbeat.messages import Engine
 from host.install import sbd_unit
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.editing import edit, read_copy
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.editing_node_files import change_file
-from manage.actions.node_commands import command_error_text, is_local_node, known_nodes, put_file, run_on
 from manage.actions.resource_parameters import find_resource, get_parameter, set_parameter
+from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes, put_file, run_on
 from manage.actions.sbd import (
     DEFAULTS,
     POWER_TIMEOUT_S,
@@ -33,8 +33,8 @@ from manage.actions.sbd import (
     read_timeouts,
     write_disk,
 )
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
-from manage.common.language_errors import did_you_mean
 from manage.configuration.properties import property_value
 from manage.configuration.working_copy import WorkingCopy
 from stonith.sbd import SETTINGS, with_settings

@@ -5,9 +5,9 @@ from __future__ import annotations
 from cib.requests import Request
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse_cib
-from cib.upgrade.steps import Upgrade
-from cib.upgrade.steps import upgrade as upgraded
-from crmsh.levels.framework import CommandError, ShellSession
+from cib.upgrade.upgrade_steps import Upgrade
+from cib.upgrade.upgrade_steps import upgrade as upgraded
+from crmsh.levels.command_framework import CommandError, ShellSession
 
 
 def schema(session: ShellSession, arguments: list[str]) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 
 from cib.tree.xml import Element
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.levels.immediate_changes import FORCE_WORDS
+from crmsh.levels.autocommit import FORCE_WORDS
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from manage.actions.tickets import change_ticket, delete_ticket_state
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.tickets import SWITCHES, TicketAttributes, tickets
 
 _VERBS = (*SWITCHES, "show", "time", "delete")

@@ -5,18 +5,18 @@ from __future__ import annotations
 from pathlib import Path
 
 from crmsh.levels import configure
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.wizards import complete_parameters, find_wizard, wizard_errors
 from crmsh.shell.completion_sources import source
 from crmsh.shell.external_programs import edit_file
 from crmsh.shell.saved_wizard_parameters import path_of, read_objects, stored_names, text_of
 from ipc.files.permissions import make_directory
 from manage.common.atomic_files import write_atomically
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import named_values
 from manage.configuration.load_objects import load_objects
-from manage.language.objects import ConfigurationObject
-from manage.language.write import Writer
+from manage.language.parsed_objects import ConfigurationObject
+from manage.language.quoting_and_highlighting import Writer
 from manage.language.xml_conversion import write
 from manage.wizards.definition import names
 

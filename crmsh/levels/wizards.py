@@ -8,9 +8,9 @@ from contextlib import contextmanager
 from typing import Any
 
 from cib.tree.xml import to_line
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
 from manage.common.option_parser import named_values

@@ -10,13 +10,13 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
-from manage.actions.editing import edit, read_copy
-from manage.actions.node_commands import known_nodes
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter
+from manage.actions.run_on_nodes import known_nodes
 from manage.actions.secrets import Secret, stored_secrets
-from manage.backend import Backend
-from manage.common.failure import Failure
+from manage.cib_backend import Backend
 from manage.common.option_parser import Option, UsageError
+from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "cibsecret",

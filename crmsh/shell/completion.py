@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from crmsh.help.texts import INDEXES, TOPICS
 from crmsh.help.user_manual import page_names
+from crmsh.levels.command_framework import Command, Completion, Level, ShellSession
 from crmsh.levels.command_lookup import EVERYWHERE, find
-from crmsh.levels.framework import Command, Completion, Level, ShellSession
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.language.keywords import USAGES
 from manage.language.word_splitting import Word, split_words
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from cib.tree.schema_versions import schema_names
 from crmsh.invocation.shadow_copies import shadow_names
+from crmsh.levels.command_framework import Completion, ShellSession
 from crmsh.levels.console import SUBCOMMANDS
-from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.history_sessions import history_of, saved_names
 from manage.agents.metadata import agent_types, providers_of, standards
 from manage.configuration.properties import PROPERTY_DEFAULTS

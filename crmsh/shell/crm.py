@@ -12,26 +12,26 @@ from crmsh.invocation.preferences import EDIT_PREFIX, canonical_name, checked, d
 from crmsh.invocation.preferences import load as load_preferences
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.invocation.tool_runner import INTERRUPTED
+from crmsh.levels.command_framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.signal_exit import exit_on_signal
 from ipc.lazy_import import on_demand
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from ipc.version import VERSION
-from manage.common.failure import Failure, format_os_error
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, help_text, parse
 from manage.common.text_files import piped_text, text_of
+from manage.common.tool_error import Failure, format_os_error
 from manage.language.line_continuation import logical_lines
 from manage.language.parser_table_cache import keep_tables_in
 from manage.language.word_splitting import quote
 
 if TYPE_CHECKING:
-    from crmsh.shell import completion, editor_files, interactive
+    from crmsh.shell import completion, editor_temp_files, interactive
 else:
     completion = on_demand("crmsh.shell.completion")
     interactive = on_demand("crmsh.shell.interactive")
-    editor_files = on_demand("crmsh.shell.editor_files")
+    editor_temp_files = on_demand("crmsh.shell.editor_temp_files")
 
 OPTIONS = (
     Option("file", ("-f", "--file"), "read commands from FILE (- is standard input)", REQUIRED, "FILE"),
@@ -113,7 +113,7 @@ def main(argv: list[str] | None = None) -> int:
 def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
     """Run the start-up file, then the script, command or prompt that the command line selects."""
     if _has_edits():
-        for sentence in editor_files.recover_interrupted_edits(session.obscured):
+        for sentence in editor_temp_files.recover_interrupted_edits(session.obscured):
             session.info(sentence)
     if not _run_start_file(session) and (given.has("file") or words or not sys.stdin.isatty()):
         return 1

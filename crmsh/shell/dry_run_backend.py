@@ -11,10 +11,10 @@ from cib.requests import Request, Write
 from crmd.client import Client
 from crmd.messages import ChangeFiles, ClientReply, ClientRequest, Done, LookAround, UpdateAttribute
 from crmd.recorded.cib_view import CibView, HasDocument
-from crmd.serving.read_only import only_reads
+from crmd.serving.read_only_requests import only_reads
 from ipc import exit_codes
-from manage.backend import Backend, BackendError, own_name
-from manage.configuration.plan import format_step, steps_of
+from manage.cib_backend import Backend, BackendError, own_name
+from manage.configuration.predicted_actions import format_step, steps_of
 from manage.text_diff import configuration_differences
 
 CONTEXT = 1

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from crmsh.invocation.cib_selection import file_backend
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.shell.external_programs import draw
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_text
 from manage.configuration.graphviz_output import dot_of
 from manage.configuration.working_copy import WorkingCopy
+from manage.history.log_locations import LIVE
 from manage.history.scheduler_replay import SchedulerReplay, read_input
-from manage.history.source import LIVE
 from manage.text_diff import configuration_text, differences, word_differences
 
 

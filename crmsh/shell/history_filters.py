@@ -6,11 +6,11 @@ import re
 import time
 
 from cib.values.scalars import ValueFormatError
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
-from ipc.text.integers import is_number
-from manage.history.browser import HistoryBrowser
-from manage.history.source import open_source
+from ipc.text.integer_parsing import is_number
+from manage.history.history_session import HistoryBrowser
+from manage.history.log_locations import open_source
 from manage.history.time_formats import parse_time
 from pengine.local_timezone import process_zone
 

@@ -13,14 +13,14 @@ import msgspec
 
 from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
-from manage.actions.node_commands import known_nodes
+from manage.actions.run_on_nodes import known_nodes
 from manage.common.compression import read_file
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 from manage.history import incidents as account
-from manage.history.source import HistorySource
+from manage.history.log_locations import HistorySource
 from manage.history.time_formats import parse_time, show_time
 from manage.status.service_status import read_status_with_services
 from pengine.local_timezone import process_zone

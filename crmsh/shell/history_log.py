@@ -8,13 +8,13 @@ from collections.abc import Callable, Iterable
 from cib.configuration import bundle_parts
 from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
-from manage.backend import BackendError
-from manage.common.language_errors import did_you_mean
+from manage.cib_backend import BackendError
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
-from manage.history.browser import HistoryBrowser
+from manage.history.history_session import HistoryBrowser
 from manage.history.log_entry import LogEntry
 from manage.history.log_filters import about_nodes, about_resources, is_event, is_notable
 from manage.history.scheduler_replay import read_input

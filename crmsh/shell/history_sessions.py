@@ -11,16 +11,16 @@ import re
 import shutil
 from pathlib import Path
 
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.shell.report_command import make_report
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
-from manage.backend import Backend
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
-from manage.history.browser import HistoryBrowser
-from manage.history.source import LIVE, open_source
-from manage.report.request import ReportRequest
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
+from manage.history.history_session import HistoryBrowser
+from manage.history.log_locations import LIVE, open_source
+from manage.report.report_options import ReportRequest
 
 _CHOICES, _REPORT = "session.json", "report"
 

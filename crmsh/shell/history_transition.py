@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
-from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_sessions import history_of
-from ipc.text.integers import is_number
-from manage.backend import BackendError
-from manage.common.failure import Failure
-from manage.history.browser import AFTER_S, HistoryBrowser
+from ipc.text.integer_parsing import is_number
+from manage.cib_backend import BackendError
+from manage.common.tool_error import Failure
+from manage.history.history_session import AFTER_S, HistoryBrowser
 from manage.history.log_entry import LogEntry
 from manage.history.log_filters import tags_of
 from manage.history.scheduler_inputs import SavedInput

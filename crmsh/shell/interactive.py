@@ -18,16 +18,16 @@ from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
 from prompt_toolkit.lexers import Lexer
 from prompt_toolkit.styles import Style
 
+from crmsh.levels.command_framework import Quit, ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Quit, ShellSession
 from crmsh.shell.completion import complete_line
-from crmsh.shell.line_hints import LINES_MAX, Span, hint_for, spans, typed_lines
+from crmsh.shell.syntax_hints import LINES_MAX, Span, hint_for, spans, typed_lines
 from ipc.files.permissions import make_directory
 from manage.agents.metadata import AgentMetadata, read_metadata
 from manage.language.line_continuation import logical_lines
 from manage.language.secret_values import is_secret
 from manage.language.word_splitting import split_words
-from manage.report.masking import Masking
+from manage.report.secret_masking import Masking
 
 STYLE = Style.from_dict(
     {

@@ -9,16 +9,16 @@ from msgspec import Struct
 from cib.catalogue.bundle_options import BUNDLE_OPTIONS
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
-from cib.catalogue.setting import Setting
-from crmsh.levels.framework import Completion, ShellSession
+from crmsh.levels.command_framework import Completion, ShellSession
 from crmsh.shell.completion_sources import REQUIRED, source
 from manage.agents.metadata import AgentMetadata, read_metadata
 from manage.configuration.sections import CONTAINERS
 from manage.language.agent_names import find_agent
-from manage.language.constraint_items import ACTIONS, ROLES
+from manage.language.constraint_parsing import ACTIONS, ROLES
+from manage.language.grammar_terminals import literals
 from manage.language.parse import expectation
-from manage.language.terminals import literals
 from manage.language.word_splitting import Word
 
 AskAgent = Callable[[str, str, str], AgentMetadata | None]

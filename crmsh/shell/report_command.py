@@ -14,24 +14,24 @@ from pathlib import Path
 from typing import BinaryIO, Literal
 
 from cib.configuration import remote_nodes
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
 from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
-from manage.actions.node_commands import known_nodes
-from manage.backend import Backend, BackendError
-from manage.common.failure import Failure
+from manage.actions.run_on_nodes import known_nodes
+from manage.cib_backend import Backend, BackendError
 from manage.common.option_parser import UsageError
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
+from manage.common.tool_error import Failure
 from manage.history.log_files import entries_between, merged
-from manage.history.source import open_source
+from manage.history.log_locations import open_source
 from manage.history.time_formats import show_time
 from manage.report.crmsh_format import DESCRIPTION, adapt
 from manage.report.log_analysis import LogAnalysis
 from manage.report.remote_collection import PROBLEMS, fetch, report_progress
-from manage.report.request import ReportRequest
+from manage.report.report_options import ReportRequest
 from pengine.local_timezone import process_zone
 
 ANALYSIS = "analysis.txt"

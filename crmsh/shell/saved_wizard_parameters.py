@@ -9,7 +9,7 @@ from pathlib import Path
 
 from crmsh.invocation.preferences import directory
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import ConfigurationObject
+from manage.language.parsed_objects import ConfigurationObject
 from manage.wizards.apply import objects_of
 from manage.wizards.arguments import WizardError, fill
 from manage.wizards.definition import UnknownWizard, Wizard, all_parameters, load

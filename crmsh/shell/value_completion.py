@@ -6,11 +6,11 @@ from collections.abc import Callable
 
 from cib.configuration import fenceable_nodes
 from cib.tree.xml import Element, children, descendants
-from crmsh.levels.framework import Completion, ShellSession
+from crmsh.levels.command_framework import Completion, ShellSession
 from crmsh.shell.completion_sources import source
 from crmsh.shell.object_completion import KnownOption, known_options
 from host.joining.host_facts import interfaces
-from host.joining.links import networks
+from host.joining.interface_matching import networks
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import agent_types, read_metadata
 from manage.configuration.sections import RESOURCES

@@ -10,11 +10,11 @@ from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
 from crmsh.invocation.cib_selection import acting_user, is_live, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
-from crmsh.tools.attribute_request import ignore_positional_arguments
+from crmsh.tools.crm_attribute_arguments import ignore_positional_arguments
 from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from manage.actions.nodes import Lifetime
-from manage.common.failure import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "attrd_updater",

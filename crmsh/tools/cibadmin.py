@@ -15,7 +15,7 @@ from cib.requests import OperationName, Request
 from cib.tree.digest import on_disk_digest
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import MalformedXml, add_element, children, descendants, new_element, parse_xml, tag_of, to_text
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from cib.values.section_names import CONFIGURATION_SECTIONS, SECTIONS
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
@@ -23,12 +23,12 @@ from crmsh.tools import legacy_node_state
 from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from manage.acl_view import FORMS, show_access
-from manage.backend import Backend, query_node
+from manage.cib_backend import Backend, query_node
 from manage.common.compression import read_file
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
-from manage.common.failure import BackendError, Failure
-from manage.common.language_errors import did_you_mean
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+from manage.common.tool_error import BackendError, Failure
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
 TOOL = Tool(

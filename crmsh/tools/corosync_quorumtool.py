@@ -10,12 +10,12 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.corosync_emulation import StackSnapshot, changes, query_stack
 from crmsh.tools.corosync_passthrough import exec_real_tool
 from heartbeat.messages import Status
-from host.health.links import votes_needed
+from host.health.link_status import votes_needed
 from ipc import exit_codes
-from ipc.text.integers import is_number
-from manage.common.failure import Failure
+from ipc.text.integer_parsing import is_number
 from manage.common.option_parser import REQUIRED, Option
-from manage.status.text_blocks import format_timestamp
+from manage.common.tool_error import Failure
+from manage.status.text_layout import format_timestamp
 
 TOOL = Tool(
     "corosync-quorumtool",

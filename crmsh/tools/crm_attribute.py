@@ -16,7 +16,7 @@ from cib.values.xpath_literal import literal
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall
 from crmsh.invocation.tool_runner import run as run_tool
-from crmsh.tools.attribute_request import (
+from crmsh.tools.crm_attribute_arguments import (
     MISSING,
     OPTIONS,
     REFUSED,
@@ -28,17 +28,17 @@ from crmsh.tools.attribute_request import (
     ignore_positional_arguments,
     print_value,
 )
-from crmsh.tools.resource_cleanup import check_known, cleaned_up
+from crmsh.tools.crm_resource_cleanup import check_known, cleaned_up
 from crmsh.tools.xpath_queries import named_node
 from ipc import exit_codes
 from ipc.bundle_mounts import REPLICATION
 from manage.actions.cleanup_targets import known_node
-from manage.actions.editing import edit, read_copy
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of
 from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, node_element, set_attribute
-from manage.backend import Backend, BackendError, own_name
-from manage.common.failure import Failure
+from manage.cib_backend import Backend, BackendError, own_name
 from manage.common.option_parser import UsageError
+from manage.common.tool_error import Failure
 from manage.configuration.option_listing import options_text, options_xml
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy

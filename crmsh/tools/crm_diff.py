@@ -15,8 +15,8 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given, unreadable
 from ipc import exit_codes
 from manage.common.compression import unpacked
-from manage.common.failure import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 
 _X, _O, _A = "Original XML", "Operation", "Additional options"
 TOOL = Tool(

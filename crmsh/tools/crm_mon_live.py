@@ -19,7 +19,7 @@ from cib.patches.patch import Patch
 from crmd.client import ClientError, WatchEvent
 from crmd.messages import CibChanged, CibContent, ClusterState
 from ipc import exit_codes
-from manage.backend import Backend
+from manage.cib_backend import Backend
 from manage.status.controller_status import ControllerStatus, fencing_views
 
 REDRAW_EVERY_S = 0.1

@@ -10,8 +10,8 @@ from crmsh.invocation.cib_selection import acting_user, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
 from crmsh.tools.xpath_queries import elements_at
 from manage.actions.cleanup_targets import remove_node_everywhere
-from manage.common.failure import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "crm_node",

@@ -8,40 +8,40 @@ import sys
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import parent_of, tag_of, to_text
 from crmsh.invocation.cib_selection import file_backend, open_backend
-from crmsh.invocation.messages import write_message
+from crmsh.invocation.terminal_messages import write_message
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
 from crmsh.tools import crm_mon
+from crmsh.tools.crm_resource_cleanup import check_known, cleanup
+from crmsh.tools.crm_resource_digests import digests
+from crmsh.tools.crm_resource_fail import fail
+from crmsh.tools.crm_resource_move import ban_resource, clear_resource, move
+from crmsh.tools.crm_resource_operations import history
+from crmsh.tools.crm_resource_parameters import delete_value, get_value, print_value, set_value
 from crmsh.tools.resource_agent_actions import run_agent_action
-from crmsh.tools.resource_cleanup import check_known, cleanup
-from crmsh.tools.resource_digests import digests
-from crmsh.tools.resource_failure import fail
-from crmsh.tools.resource_history import history
-from crmsh.tools.resource_moves import ban_resource, clear_resource, move
-from crmsh.tools.resource_values import delete_value, get_value, print_value, set_value
 from ipc import exit_codes
 from manage.actions.constraint_listing import add_listing, listing
-from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
-from manage.actions.restarting import RestartProgress, require_active_nodes, restart, restart_on
+from manage.actions.resource_restart import RestartProgress, require_active_nodes, restart, restart_on
 from manage.actions.wait_idle import OperationFailed
 from manage.agents.manual_operations import operation_of
 from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
 from manage.common.durations import seconds
-from manage.common.failure import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 from manage.common.xml_result import XmlTag
 from manage.configuration.option_listing import DEVICE_OPTION_LIST, PRIMITIVE_OPTION_LIST, options_text, options_xml
-from manage.configuration.plan import explanation_of
+from manage.configuration.predicted_actions import explanation_of
 from manage.configuration.sections import CONTAINERS
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.agent_names import full_name
-from manage.status.options import ShowOptions
+from manage.status.display_options import ShowOptions
 from manage.status.queries import active_nodes
 from manage.status.reader import read_status
 from manage.status.resource_location import find_views, location_lines, places_of
 from manage.status.resource_text import resource_item
-from manage.status.text_blocks import item_lines
+from manage.status.text_layout import item_lines
 from manage.status.why_not_running import Hindrance, reasons
 from manage.status.xml_output import add_resource
 

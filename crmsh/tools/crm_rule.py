@@ -8,15 +8,15 @@ from datetime import tzinfo
 
 from cib.tree.rules import parse_date_condition
 from cib.values.dates import parse_instant
-from cib.values.element_protocol import Element
 from cib.values.rules import AFTER, BEFORE, MALFORMED, RuleContext, compare_with_date
 from cib.values.scalars import ValueFormatError
+from cib.values.xml_element_interface import Element
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given
 from ipc import exit_codes
-from manage.common.failure import Failure
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
+from manage.common.tool_error import Failure
 from pengine.local_timezone import process_zone
 
 _M, _D = "Modes", "Data"

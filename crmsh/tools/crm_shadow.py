@@ -13,17 +13,17 @@ from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse, serialise_pretty
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmsh.invocation.cib_selection import file_backend, open_backend
 from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_path
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
-from manage.backend import Backend, BackendError
-from manage.common.failure import Failure
+from manage.cib_backend import Backend, BackendError
+from manage.cib_patch_formatting import patch_lines
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 from manage.common.xml_result import finish
-from manage.patch_text import patch_lines
 
 _Q, _C, _A = "Queries", "Commands", "Additional options"
 TOOL = Tool(

@@ -6,24 +6,24 @@ import sys
 import time
 from collections.abc import Callable
 
-from cib.catalogue.supported_classes import is_of_pacekeeper
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.errors import CibError
 from cib.tree.xml import Element, serialise_pretty
 from cib.values.dates import parse_instant
 from cib.values.scalars import ValueFormatError, leading_integer
 from crmsh.invocation.cib_selection import file_backend, open_backend
 from crmsh.invocation.tool_runner import ToolCall, run
-from crmsh.tools.simulation_arguments import LIVE, STANDARD_INPUT, TOOL, Arguments
+from crmsh.tools.crm_simulate_arguments import LIVE, STANDARD_INPUT, TOOL, Arguments
 from ipc import exit_codes
 from ipc.files.permissions import private
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.common.compression import packed, read_file
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
+from manage.simulation.attributes_and_failures import Details
 from manage.simulation.event_injection import inject
 from manage.simulation.input_cib import read_document
 from manage.simulation.placement_explanation import explain
-from manage.simulation.profile import profile
-from manage.simulation.status_details import Details
+from manage.simulation.scheduler_profiling import profile
 from manage.simulation.status_updates import write_changes
 from manage.simulation.text_output import TextWriter
 from manage.simulation.transition_summary import summarize

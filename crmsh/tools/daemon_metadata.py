@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
-from cib.catalogue.setting import Setting
+from cib.catalogue.option_definition import Setting
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.version import VERSION

@@ -5,17 +5,17 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 
-from host.joining import node_service
+from host.joining import node_service_control
 from host.joining.node_removal import leave_cluster
 from ipc.files.node_directories import NodeDirectories
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 
 def main() -> int:
     """Leave the cluster and return the exit code. Errors go to standard error, which is the daemon log."""
     # Disable the service first. The other nodes wait only for the stop, and a reboot may follow immediately.
     with suppress(Failure):
-        node_service.enable(wanted=False)
+        node_service_control.enable(wanted=False)
     try:
         leave_cluster(NodeDirectories.from_environment())
     except (Failure, OSError) as error:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import msgspec
 
 from heartbeat.messages import Status, StatusQuery
-from ipc.access.permission_denied import NotPermitted
+from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 ASK_S_MAX = 5.0
 

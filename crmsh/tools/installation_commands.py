@@ -9,9 +9,9 @@ from crmd.remote_access.remote_node_certificates import is_remote_machine
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from heartbeat.systemd_unit import SYSTEMD
 from host.install import system_setup
-from host.install.locations import package_home
+from host.install.installed_paths import package_home
 from host.install.system_files import CONSOLE, REMOTE
-from host.joining import invitation_control, node_service, remoted_control
+from host.joining import invitation_control, node_service_control, remoted_control
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 
@@ -87,13 +87,14 @@ def _uninstall(_call: ToolCall) -> int:
 
 def _stop_all() -> None:
     """Stop the node and its auxiliary services, which could not shut down cleanly without their units."""
-    node_service.run_program(
-        [*node_service.own_command(entry_points.HEARTBEAT_COMMAND), "stop"], seconds=node_service.STOP_S_MAX
+    node_service_control.run_program(
+        [*node_service_control.own_command(entry_points.HEARTBEAT_COMMAND), "stop"],
+        seconds=node_service_control.STOP_S_MAX,
     )
     names = (CONSOLE, REMOTE, "heartbeat-arbiter.service")
     beside = [name for name in names if Path("/etc/systemd/system", name).is_file()]
     if beside and SYSTEMD.is_dir():
-        node_service.run_program(["systemctl", "disable", "--now", *beside])
+        node_service_control.run_program(["systemctl", "disable", "--now", *beside])
 
 
 def _apply_and_report(call: ToolCall, change: Callable[[], list[Path]], what: str) -> int:

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import msgspec
 
-from crmd.incidents.last_drill import decode_drill_result
+from crmd.incidents.last_drill_result import decode_drill_result
 from ipc.files.node_directories import NodeDirectories
-from manage.backend import LiveBackend, own_name
-from manage.common.failure import Failure
-from manage.drill.evidence import gather
-from manage.drill.regressions import NightlyDrill, archived_versions
+from manage.cib_backend import LiveBackend, own_name
+from manage.common.tool_error import Failure
+from manage.drill.forecast_inputs import gather
+from manage.drill.forecast_regressions import NightlyDrill, archived_versions
 
 SECONDS_MAX = 1900
 """The process's own time limit, in case the controller, which has a shorter timeout, has died."""

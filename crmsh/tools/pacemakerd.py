@@ -7,7 +7,7 @@ import sys
 from cib.values.parameter_digests import FEATURE_SET
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, need_own_process, run
-from host.joining import node_service
+from host.joining import node_service_control
 from ipc import exit_codes
 from manage.common.option_parser import FEATURES, REQUIRED, VERSION_LINE, Option, UsageError
 
@@ -40,7 +40,7 @@ def _answer(call: ToolCall) -> int:
     elif call.given.has("shutdown"):
         need_own_process()  # the pre-forked workers stop with the node
         open_backend().client()  # fail if the cluster is not running or a CIB file is selected
-        node_service.stop()
+        node_service_control.stop()
     else:
         raise UsageError("this command does not start the cluster: run 'heartbeat start'")
     return exit_codes.OK

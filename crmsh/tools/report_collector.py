@@ -14,7 +14,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.disk.archive_listing import archived
+from cib.disk.archived_versions import archived
 from cib.tree.xml import MalformedXml, parse_xml, to_text
 from crmd.incidents.storage import DIRECTORY, IncidentFiles
 from crmsh.tools.crm_mon import status_text
@@ -22,14 +22,14 @@ from heartbeat.config.corosync_conf import readable
 from host.corosync import local_corosync
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
 from manage.common.compression import packed
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.history.log_files import lines_between
+from manage.history.log_locations import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
 from manage.history.scheduler_inputs import saved_inputs
-from manage.history.source import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
-from manage.report.masking import Masking
-from manage.report.request import ReportRequest
+from manage.report.report_options import ReportRequest
+from manage.report.secret_masking import Masking
 from manage.text_diff import configuration_text
 from pengine.local_timezone import process_zone
 

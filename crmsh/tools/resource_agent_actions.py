@@ -12,10 +12,10 @@ from lrmd.exit_code_names import CODE_WORDS
 from lrmd.messages import AgentName, Operation, OperationStatus
 from manage.agents.agent_process import LocalAgentResult, run_agent_locally
 from manage.agents.manual_operations import TIMEOUT_MS, UNNAMED, format_operation_result, operation_of
-from manage.backend import Backend
+from manage.cib_backend import Backend
 from manage.common.durations import seconds
-from manage.common.failure import Failure
 from manage.common.option_parser import UsageError, named_values
+from manage.common.tool_error import Failure
 from manage.language.agent_names import find_agent
 from manage.status.resource_location import places_of
 

@@ -11,19 +11,19 @@ from crmd.recorded.fencer_adapter import watchdog_devices
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.actions.device_queries import query_devices
-from manage.actions.editing import read_copy
+from manage.actions.edit_configuration import read_copy
+from manage.actions.fence_device_queries import query_devices
 from manage.actions.fence_node import request_fencing
 from manage.agents.metadata import agent_types, as_device, run_fence_agent
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError, named_values
+from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.status.controller_status import fencing_views
 from manage.status.fencing_text import fencing_line
 from manage.status.model import FencingView
-from manage.status.text_blocks import format_timestamp
+from manage.status.text_layout import format_timestamp
 from stonith.device_query import Question
 from stonith.host_mapping import may_fence
 

@@ -8,7 +8,7 @@ import sys
 import msgspec
 
 from host.health.node_inspection import inspect_local_node
-from manage.backend import LiveBackend, own_name
+from manage.cib_backend import LiveBackend, own_name
 
 SECONDS_MAX = 20
 """The time limit, so that a hung disk does not delay the other results."""

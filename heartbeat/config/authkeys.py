@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from ipc.text.config_problems import Problem, Severity, has_errors
+from ipc.text.config_file_errors import Problem, Severity, has_errors
 from ipc.text.encodings import as_utf8
 
 Method = Literal["crc", "md5", "sha1", "sha256", "aes256-gcm"]

@@ -4,7 +4,7 @@ import re
 
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf_editing import CannotChange
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 METHOD = "aes256-gcm"
 """The method of newly added keys."""

@@ -6,10 +6,10 @@ running its resources while the other nodes start them.
 
 from collections.abc import Iterator, Mapping
 
-from heartbeat.addresses import is_ipv6, without_zone
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.links import Mcast
 from heartbeat.file_changes import Setting
+from heartbeat.ip_addresses import is_ipv6, without_zone
 
 STARTUP_ONLY = ("auto_failback", "wait_for_all")
 """Directives that are used only at startup. A change to them never calls for restarting a running node."""

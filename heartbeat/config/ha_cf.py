@@ -1,7 +1,7 @@
 """The parser for ha.cf, the configuration file of the messaging layer.
 
 The parser collects all problems in the file and returns a configuration only if none is an error. The grammar follows
-ha.cf(5) of Heartbeat 3.0. `heartbeat.config.reference` documents the directives.
+ha.cf(5) of Heartbeat 3.0. `heartbeat.config.ha_cf_reference` documents the directives.
 """
 
 import difflib
@@ -23,9 +23,9 @@ from heartbeat.config.ha_cf_directives import (
 from heartbeat.config.ha_cf_values import BadValue
 from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Link, Mcast, describe
 from heartbeat.messages import ClusterSettings, Engine
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
-from heartbeat.timing import Timing
-from ipc.text.config_problems import Problem, Severity, is_plain, lines_of
+from ipc.text.config_file_errors import Problem, Severity, is_plain, lines_of
 from ipc.text.encodings import as_utf8
 from ipc.time_units import Milliseconds
 

@@ -4,12 +4,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from heartbeat.addresses import is_ipv6, parsed
 from heartbeat.config import ha_cf_values as values
 from heartbeat.config.cib_import_settings import StonithLine
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.ha_cf_values import BadValue
 from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Bcast, Link, Mcast, Ucast
+from heartbeat.ip_addresses import is_ipv6, parsed
 from heartbeat.messages import Engine
 from ipc.time_units import Milliseconds
 

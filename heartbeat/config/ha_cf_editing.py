@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection, Iterable, Mapping
 
-from heartbeat.addresses import canonical_address, common_bits, is_ipv6, parsed
+from heartbeat.ip_addresses import canonical_address, common_bits, is_ipv6, parsed
 
 _COMMENT = re.compile(r"#|-{5,}")
 """Matches the start of a comment; see `heartbeat.config.ha_cf`."""

@@ -3,7 +3,7 @@
 import re
 from ipaddress import IPv6Address
 
-from heartbeat.addresses import is_link_local, on_device, parsed, without_zone, zone_of
+from heartbeat.ip_addresses import is_link_local, on_device, parsed, without_zone, zone_of
 from ipc.log.syslog import FACILITIES
 from ipc.time_units import Milliseconds
 

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from heartbeat.addresses import is_ipv6, parsed
+from heartbeat.ip_addresses import is_ipv6, parsed
 
 UDP_PORT_DEFAULT = 694
 """The port that IANA assigns to the ha-cluster service."""

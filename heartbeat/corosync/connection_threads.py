@@ -29,7 +29,7 @@ from heartbeat.corosync.library_bindings import (
 )
 from heartbeat.corosync.messages import Process, RingId
 from heartbeat.corosync.runtime_config import Ring, RingUnusable, links_to, read_ring
-from heartbeat.realtime import set_realtime_priority
+from heartbeat.realtime_scheduling import set_realtime_priority
 
 HANDED_MAX = 32
 """The maximum number of events that a thread queues for the loop. The loop handles more than this per iteration."""

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from heartbeat.config.corosync_conf import Section
 from heartbeat.config.corosync_nodes import ListedNode, listed, number
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 PROVIDER = "corosync_votequorum"
 EXCLUDE_DEVICE = ("two_node", "auto_tie_breaker", "last_man_standing", "allow_downscale")

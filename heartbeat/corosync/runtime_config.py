@@ -4,7 +4,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from heartbeat.addresses import canonical_address, parsed
 from heartbeat.config import ha_cf_values
 from heartbeat.config.corosync_conf import BadConf, Entry, Section
 from heartbeat.corosync.events import RingNode, RingSettings
@@ -19,6 +18,7 @@ from heartbeat.corosync.library_bindings import (
 )
 from heartbeat.corosync.quorum_settings import PROVIDER, read_quorum
 from heartbeat.corosync.timeouts import Timeouts
+from heartbeat.ip_addresses import canonical_address, parsed
 
 CONFIGURATION = "/etc/corosync/corosync.conf"
 

@@ -8,7 +8,7 @@ from msgspec import Struct
 from heartbeat.config.corosync_conf import Section, parse, with_value
 from heartbeat.config.corosync_nodes import number
 from heartbeat.corosync.quorum_settings import QuorumSettings, read_quorum
-from heartbeat.timing import watchdog_timeout_ms
+from heartbeat.protocol_timeouts import watchdog_timeout_ms
 
 TOKEN_MS_DEFAULT = 3000
 KEEPALIVES_IN_TOKEN = 4

@@ -19,7 +19,6 @@ from typing import Any, ClassVar, Generic, TypeVar
 
 import msgspec
 
-from heartbeat.addresses import with_port
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.cluster_stack import CHANGING
 from heartbeat.config.ha_cf import HaConfig
@@ -31,7 +30,7 @@ from heartbeat.daemon.health_snapshot import node_snapshot
 from heartbeat.daemon.key_ring import KeyRing
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.reload import PreparedReload
-from heartbeat.daemon.reload_guard import OVERRIDE, ask_member_keys, counts_votes_by_ha_cf, key_risks, vote_risks
+from heartbeat.daemon.reload_safety_check import OVERRIDE, ask_member_keys, counts_votes_by_ha_cf, key_risks, vote_risks
 from heartbeat.daemon.state_file import write_state
 from heartbeat.daemon.watchdog_feeder import WatchdogFeeder
 from heartbeat.events import (
@@ -46,11 +45,12 @@ from heartbeat.events import (
     RebootNode,
 )
 from heartbeat.file_changes import FilesTaken, Keys, LinkNow, NodeNow, RemoveNode, Stall, TakeFiles
+from heartbeat.ip_addresses import with_port
 from heartbeat.messages import Engine, LinkStatus, LongPause, Member, Status
 from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.network.rejected_packets import Refusals
 from heartbeat.network.tcp_streams import StreamHub, StreamLink
-from heartbeat.realtime import PRIORITY_DEFAULT, become_realtime, boot_clock
+from heartbeat.realtime_scheduling import PRIORITY_DEFAULT, become_realtime, boot_clock
 from heartbeat.session.messages import CloseLink, SendSegment
 from heartbeat.supervision.child_processes import Children, CommandOf
 from heartbeat.supervision.events import (

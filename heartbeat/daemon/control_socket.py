@@ -28,7 +28,7 @@ from heartbeat.supervision.events import (
     ExecutorReported,
     StopNodeAsked,
 )
-from ipc.access.permission_denied import NotPermitted
+from ipc.access.permission_denied_reply import NotPermitted
 from ipc.access.permission_table import Privilege, describe_permitted_users, may
 from ipc.log.record import Note
 from ipc.supervision import Attach, ExecutorState, ProcessName, SupervisorToChild

@@ -7,7 +7,6 @@ from typing import assert_never
 
 import msgspec
 
-from heartbeat.addresses import canonical_address, with_port
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.corosync import config_files, last_words
@@ -33,11 +32,12 @@ from heartbeat.daemon.log import Log
 from heartbeat.daemon.reload import ActiveConfig, PreparedReload, prepare_reload
 from heartbeat.events import DurableState, LayerEffect
 from heartbeat.file_changes import FilesTaken, NodeNow, PutRingFiles, TakeFiles
+from heartbeat.ip_addresses import canonical_address, with_port
 from heartbeat.messages import LinkStatus, Member, Status
 from heartbeat.network.corosync_links import RingLinks
-from heartbeat.network.stack_mismatch import OtherEnginePort
+from heartbeat.network.stack_mismatch_detection import OtherEnginePort
 from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, LastWord, OtherEngine
-from heartbeat.realtime import boot_clock
+from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.supervision.child_processes import CommandOf
 from ipc.log.record import Note
 from ipc.module_command import module_command

@@ -6,7 +6,6 @@ from typing import assert_never
 import msgspec
 
 from heartbeat import last_words
-from heartbeat.addresses import with_port
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.crypto.datagram_auth import DatagramRefused
@@ -27,16 +26,17 @@ from heartbeat.events import (
     SendDatagram,
 )
 from heartbeat.file_changes import FilesTaken, MeasureTimes, NodeNow, TakeFiles, TimesNow
+from heartbeat.ip_addresses import with_port
 from heartbeat.messages import LinkStatus, Status
 from heartbeat.network.link_manager import LinkManager
 from heartbeat.network.links import UdpLink, open_links
 from heartbeat.network.mtu_probes import LinkProbes
 from heartbeat.network.packet_reader import PacketReader
-from heartbeat.network.ping_rounds import PingRounds
+from heartbeat.network.periodic_pings import PingRounds
 from heartbeat.network.pings import EVERY_MS_MAX, Pings
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import UNDERSTANDS_IPV6, Echo, Heartbeat, LastWord, OtherEngine, SizeProbe, SizeReport
-from heartbeat.realtime import boot_clock
+from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.supervision.child_processes import CommandOf
 from heartbeat.tiebreak.arbiter_link import ArbiterLink
 from heartbeat.views.failure_detector import TIMER_PREFIX as DETECTOR_TIMERS

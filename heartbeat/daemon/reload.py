@@ -34,11 +34,11 @@ from heartbeat.file_changes import (
     SetTimes,
     TakeFiles,
 )
-from heartbeat.network.link_changes import LinkChanges, prepare, remaining
+from heartbeat.network.link_reconfiguration import LinkChanges, prepare, remaining
 from heartbeat.network.links import LinkError, UdpLink, address_of
 from heartbeat.network.pings import Pings
 from heartbeat.preflight_checks import CheckedFiles, check_files
-from heartbeat.realtime import boot_clock
+from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.encodings import as_utf8

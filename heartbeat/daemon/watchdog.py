@@ -1,8 +1,9 @@
 """Access to the watchdog device, which reboots the machine unless it is written to regularly.
 
-The event loop itself feeds the device, so a hung loop causes a reboot. `heartbeat.timing.watchdog_timeout_ms` gives the
-timeout. A clean shutdown disarms the device with the magic close character. After any other exit the machine reboots
-when the timeout expires, unless a new daemon feeds the device first.
+The event loop itself feeds the device, so a hung loop causes a reboot.
+`heartbeat.protocol_timeouts.watchdog_timeout_ms` gives the timeout. A clean shutdown disarms the device with the magic
+close character. After any other exit the machine reboots when the timeout expires, unless a new daemon feeds the device
+first.
 
 Sources: the kernel's Documentation/watchdog/watchdog-api.rst and drivers/watchdog/watchdog_dev.c.
 """
@@ -14,7 +15,7 @@ import os
 import struct
 from pathlib import Path
 
-from heartbeat.timing import WATCHDOG_S_MIN, watchdog_timeout_ms
+from heartbeat.protocol_timeouts import WATCHDOG_S_MIN, watchdog_timeout_ms
 from ipc.log.record import Note
 
 FEED_S = 0.5

@@ -14,7 +14,7 @@ from heartbeat.config.ha_cf import HaConfig
 from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
 from heartbeat.file_changes import WatchdogNow
 from heartbeat.messaging_layer import MessagingLayer
-from heartbeat.realtime import boot_clock
+from heartbeat.realtime_scheduling import boot_clock
 from ipc.log.record import Note
 from ipc.system.reboot import WATCHDOG_VARIABLE
 

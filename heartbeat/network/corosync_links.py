@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from heartbeat.addresses import is_ipv6
 from heartbeat.file_changes import LinkNow, NarrowPath
+from heartbeat.ip_addresses import is_ipv6
 from heartbeat.messages import LinkStatus, Member
 from heartbeat.network.links import LastHeard
 from heartbeat.network.tcp_streams import StreamHub

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from ipaddress import IPv6Address
 from pathlib import Path
 
-from heartbeat.addresses import OwnAddress, is_ipv6, is_link_local, parsed, without_zone, zone_of
+from heartbeat.ip_addresses import OwnAddress, is_ipv6, is_link_local, parsed, without_zone, zone_of
 
 SocketAddress = tuple[str, int] | tuple[str, int, int, int]
 

@@ -3,9 +3,9 @@
 import asyncio
 from collections.abc import Callable
 
-from heartbeat.addresses import without_zone, zone_of
-from heartbeat.network.link_buffers import fit_buffers
+from heartbeat.ip_addresses import without_zone, zone_of
 from heartbeat.network.links import LastHeard, LinkError, Receive, UdpLink
+from heartbeat.network.socket_buffer_sizes import fit_buffers
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 

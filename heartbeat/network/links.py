@@ -7,7 +7,9 @@ import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from heartbeat.addresses import (
+from heartbeat.config.links import Bcast, Link, Mcast, Ucast
+from heartbeat.file_changes import NarrowPath
+from heartbeat.ip_addresses import (
     best_local_ipv6_addresses,
     canonical_address,
     is_ipv6,
@@ -15,8 +17,6 @@ from heartbeat.addresses import (
     is_loopback,
     parsed,
 )
-from heartbeat.config.links import Bcast, Link, Mcast, Ucast
-from heartbeat.file_changes import NarrowPath
 from heartbeat.network.interfaces import (
     broadcast_address,
     ipv4_address,

@@ -4,15 +4,15 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
-from heartbeat.addresses import UDP_HEADER_BYTES, ip_header_bytes
 from heartbeat.file_changes import NarrowPath
+from heartbeat.ip_addresses import UDP_HEADER_BYTES, ip_header_bytes
 from heartbeat.messages import Member
 from heartbeat.network.interfaces import mtu_of, without_fragmentation
 from heartbeat.network.link_manager import LinkManager
 from heartbeat.network.link_mtu import HURRY, LinkSizes, round_ms
 from heartbeat.network.links import UdpLink
 from heartbeat.packets import SizeProbe, SizeReport
-from heartbeat.realtime import boot_clock
+from heartbeat.realtime_scheduling import boot_clock
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 

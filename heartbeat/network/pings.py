@@ -8,7 +8,7 @@ import contextlib
 import socket
 from collections.abc import Callable
 
-from heartbeat.addresses import is_ipv6, on_device, zone_of
+from heartbeat.ip_addresses import is_ipv6, on_device, zone_of
 from heartbeat.network.interfaces import family_of, is_local, own_address_to, socket_address
 from heartbeat.network.links import LinkError, resolve
 from ipc.log.record import Note

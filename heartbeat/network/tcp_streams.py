@@ -15,11 +15,11 @@ from typing import Protocol
 
 import msgspec
 
-from heartbeat.addresses import TCP_HEADER_BYTES, ip_header_bytes, is_ipv6, is_link_local, with_port
 from heartbeat.config.authkeys import AuthKeys, Key
 from heartbeat.crypto.message_auth import BadSeal
 from heartbeat.crypto.stream_auth import FRAME_BYTES_MAX, NONCE_BYTES, HandshakeFailed, StreamHandshake, StreamSeals
 from heartbeat.file_changes import NarrowPath
+from heartbeat.ip_addresses import TCP_HEADER_BYTES, ip_header_bytes, is_ipv6, is_link_local, with_port
 from heartbeat.messages import Engine, Member
 from heartbeat.network.interfaces import SocketAddress, family_of, is_local, socket_address
 from heartbeat.network.links import LastHeard

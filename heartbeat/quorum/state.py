@@ -3,13 +3,13 @@
 from heartbeat.events import AskArbiter, Effect
 from heartbeat.messages import Member, Quorum, QuorumChanged, View
 from heartbeat.packets import NO_ARBITER, Heartbeat, view_id
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.quorum.votes import QuorumCore
 from heartbeat.supervision.events import ToController
 from heartbeat.tiebreak.arbiter_vote import ArbitersVote
 from heartbeat.tiebreak.messages import ArbiterAnswer
 from heartbeat.tiebreak.ping_node import PingNode
 from heartbeat.tiebreak.quorum_inputs import Evidence, Tiebreakers
-from heartbeat.timing import Timing
 from heartbeat.views.failure_detector import Detector
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds

@@ -8,7 +8,7 @@ it was sent. See docs/design/membership.md.
 from collections.abc import Iterable
 
 from heartbeat.messages import Delivered, Member, View
-from heartbeat.session.chunks import CHUNK_BYTES, InboundStream, OutboundStream
+from heartbeat.session.message_chunks import CHUNK_BYTES, InboundStream, OutboundStream
 from heartbeat.session.messages import (
     Ack,
     Chunk,

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from heartbeat.file_changes import Death
 from heartbeat.lock_file import is_locked
-from heartbeat.realtime import starved_ms
+from heartbeat.realtime_scheduling import starved_ms
 from heartbeat.supervision.events import ChildAttached, ProcessExited, ProcessStarted, ProcessStarved
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note

@@ -12,20 +12,20 @@ from typing import TextIO
 
 import msgspec
 
-from heartbeat.addresses import canonical_address, is_link_local, with_port
 from heartbeat.config.authkeys import AuthKeys, read_authkeys
 from heartbeat.config.links import UDP_PORT_DEFAULT
 from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
+from heartbeat.ip_addresses import canonical_address, is_link_local, with_port
 from heartbeat.lock_file import take_lock
 from heartbeat.messages import Member
 from heartbeat.network.interfaces import family_of, socket_address
 from heartbeat.network.rejected_packets import Refusals
-from heartbeat.realtime import boot_clock
+from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note, render
-from ipc.text.config_problems import render as render_problem
+from ipc.text.config_file_errors import render as render_problem
 from ipc.transport.safe_decoding import from_json, msgpack_decoder
 
 FAILED, NOT_CONFIGURED = 1, 6

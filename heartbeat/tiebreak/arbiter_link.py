@@ -7,10 +7,10 @@ from collections.abc import Callable
 
 import msgspec
 
-from heartbeat.addresses import is_ipv6, with_port, without_zone
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.links import ArbiterAddress
 from heartbeat.crypto.datagram_auth import DatagramOpener, DatagramRefused
+from heartbeat.ip_addresses import is_ipv6, with_port, without_zone
 from heartbeat.network.interfaces import family_of, socket_address
 from heartbeat.network.links import LinkError, resolve
 from heartbeat.tiebreak.messages import ArbiterAnswer

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from heartbeat.timing import FEW_PEERS
+from heartbeat.protocol_timeouts import FEW_PEERS
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer

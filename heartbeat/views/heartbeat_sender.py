@@ -5,7 +5,7 @@ import msgspec
 from heartbeat.events import SendDatagram
 from heartbeat.messages import Member, PeerState
 from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, NodeStatus, ViewId
-from heartbeat.timing import Timing
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.views import protocol_versions
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer

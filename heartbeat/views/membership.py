@@ -5,7 +5,8 @@ docs/design/membership.md explains why these rules are safe:
 - A view is a set of incarnations that all receive each other's heartbeats (`heartbeat.views.member_selection`).
 - A node seeks a new view only if a larger clique contains the current view, or if a member is lost, leaves, joins
   another view, fails to install the view within deadtime, or loses contact with another member.
-- The first node of the clique proposes a number above all that it has seen. Every member must vote (`agreement`).
+- The first node of the clique proposes a number above all that it has seen. Every member must vote
+  (`membership_agreement`).
 - A node votes if the number exceeds all its earlier votes, it receives heartbeats from every member, the proposal
   states its previous view correctly, and no other round is open.
 - If a member is missing and no new view is agreed within deadtime, the node leaves its view.
@@ -27,11 +28,11 @@ from heartbeat.packets import (
     Withdraw,
     view_id,
 )
-from heartbeat.timing import Timing
-from heartbeat.views.agreement import ROUND_TIMER, Agreed, Agreement, AgreementEffect, RoundFailed
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.views.durable_state import DurableStateTracker
 from heartbeat.views.failure_detector import Detector
 from heartbeat.views.member_selection import Candidate, choose, is_clique
+from heartbeat.views.membership_agreement import ROUND_TIMER, Agreed, Agreement, AgreementEffect, RoundFailed
 from heartbeat.views.membership_change import Installed, compare_views, note_installed
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds

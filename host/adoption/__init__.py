@@ -6,6 +6,7 @@
 - `corosync_conf`, `config_conversion`: conversion of the existing configuration to ha.cf, authkeys and cib.xml
 - `cib_secrets`, `ticket_transfer`, `systemd_settings`: transfer of secrets, tickets and systemd settings
 - `cpg_groups`: which cluster manager runs on each Corosync node
-- `pacemaker_maintenance`, `departure_marks`: node attributes that keep both managers from starting resources meanwhile
-- `stack_conversion`, `stack_change`: switching between the native cluster stack and Corosync
+- `pacemaker_maintenance`, `migrated_node_attributes`: node attributes that keep both managers from starting resources
+  meanwhile
+- `stack_config_conversion`, `cluster_stack_switch`: switching between the native cluster stack and Corosync
 """

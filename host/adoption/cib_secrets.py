@@ -17,7 +17,7 @@ from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 PACEMAKER_SECRETS = Path("/var/lib/pacemaker/lrm/secrets")
 _OURS = "secrets"

@@ -13,18 +13,18 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cib.configuration import nodes
 from cib.document import Document
 from cib.operations import apply_requests
+from cib.property_requests import set_node_attribute, set_property
 from cib.requests import Request
-from cib.settings import set_node_attribute, set_property
-from cib.typed.status_view import transient_attributes
-from cib.values.other_cluster_manager import OTHER_MANAGER, to_text
-from heartbeat.addresses import is_ipv6, is_loopback, parsed, zone_of
+from cib.typed_views.status_view import transient_attributes
+from cib.values.other_manager_attribute import OTHER_MANAGER, to_text
+from heartbeat.ip_addresses import is_ipv6, is_loopback, parsed, zone_of
 from host.adoption import pacemaker_maintenance
 from host.adoption.corosync_conf import Corosync
 from host.joining.host_facts import addresses_of
 from host.joining.initial_config import DEADTIME_S, authkeys, ha_cf
 from host.joining.messages import Interface
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 FIRST_NODE_OPTION = "pacekeeper-adopts"
 """The Pacemaker cluster option that names the first migrated node, whose copy of the configuration is used."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from heartbeat.corosync.messages import GROUP as OURS
-from host.joining.node_service import run_program
+from host.joining.node_service_control import run_program
 
 OF_PACEMAKER = ("crmd", "pacemaker-controld")
 """The process group of Pacemaker's controllers, before and since version 3."""

@@ -20,26 +20,26 @@ import msgspec
 
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.typed.empty_cib import empty_document
-from crmd.classic_import.files import HaCfUnusable, read_plan
-from crmd.classic_import.plan import ImportPlan, PlannedPreference
+from cib.typed_views.empty_cib import empty_document
+from crmd.classic_import.import_plan import ImportPlan, PlannedPreference
+from crmd.classic_import.input_files import HaCfUnusable, read_plan
 from crmd.classic_import.to_cib import ImportRefused, requests
-from heartbeat.addresses import is_loopback, on_device, zone_of
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Ucast
+from heartbeat.ip_addresses import is_loopback, on_device, zone_of
 from host.adoption import heartbeat_control, systemd_settings
 from host.adoption.config_conversion import our_cib
 from host.install import system_setup
-from host.joining import node_service
+from host.joining import node_service_control
+from host.joining.config_file_transfer import AUTHKEYS, FROM_HEARTBEAT, HA_CF, JoinFiles
 from host.joining.host_facts import addresses_of, interfaces
 from host.joining.messages import File, Finding
-from host.joining.node_files import AUTHKEYS, FROM_HEARTBEAT, HA_CF, JoinFiles
 from host.joining.node_removal import deconfigure
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from ipc.text.config_problems import render
+from ipc.text.config_file_errors import render
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 _HARESOURCES = "haresources"
 _FILES = {HA_CF: 0o644, AUTHKEYS: 0o600, _HARESOURCES: 0o644}
@@ -210,14 +210,14 @@ def adopt(classic: HeartbeatCluster, directories: NodeDirectories, tell: Progres
         systemd_settings.write_drop_in(settings)
         system_setup.claim()
         tell("starting Pacekeeper")
-        node_service.enable()
-        node_service.start()
+        node_service_control.enable()
+        node_service_control.start()
     except BaseException:
         tell("the migration failed; restarting Heartbeat")
         if is_ours:
-            node_service.stop()
+            node_service_control.stop()
             _leave_systemd()
-            node_service.enable(wanted=False)
+            node_service_control.enable(wanted=False)
             system_setup.release()
         entrance.roll_back()
         heartbeat_control.start(notes.at_boot)
@@ -257,7 +257,7 @@ def roll_back(directories: NodeDirectories, *, runs_services: bool, tell: Progre
     """Return this node to Heartbeat, with its original configuration files. Raises Failure."""
     notes = _read_rollback_state(directories)
     tell("stopping Pacekeeper; the services keep running")
-    node_service.stop()
+    node_service_control.stop()
     _leave_systemd()
     deconfigure(directories)
     for name, content in notes.files.items():

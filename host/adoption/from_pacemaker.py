@@ -20,11 +20,11 @@ import msgspec
 from cib.configuration import LAST_NODE_ID, nodes, voters
 from cib.document import Document
 from cib.operations import apply_requests
+from cib.property_requests import delete_node_attribute, set_property
 from cib.requests import Request
-from cib.settings import delete_node_attribute, set_property
-from cib.typed.status_view import node_states
+from cib.typed_views.status_view import node_states
 from cib.values.attribute_names import LEFT_RUNNING
-from cib.values.other_cluster_manager import OTHER_MANAGER
+from cib.values.other_manager_attribute import OTHER_MANAGER
 from crmd.remote_access import remote_node_certificates
 from heartbeat.config.cluster_stack import record_engine
 from heartbeat.messages import Status
@@ -50,15 +50,15 @@ from host.adoption.config_conversion import (
 from host.adoption.corosync_conf import Corosync, read_corosync_conf
 from host.adoption.preflight import KEEP, objections, offline_node_objections
 from host.install import system_setup
-from host.joining import node_service
+from host.joining import node_service_control
+from host.joining.config_file_transfer import AUTHKEYS, FROM_PACEMAKER, HA_CF, JoinFiles
 from host.joining.host_facts import interfaces
 from host.joining.messages import File, Finding
-from host.joining.node_files import AUTHKEYS, FROM_PACEMAKER, HA_CF, JoinFiles
 from host.joining.node_removal import REMOVED
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 COROSYNC_CONF = Path("/etc/corosync/corosync.conf")
 ProgressCallback = Callable[[str], None]
@@ -185,8 +185,8 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
         systemd_settings.write_drop_in(theirs.settings)
         system_setup.claim()
         tell("starting Pacekeeper")
-        node_service.enable()
-        node_service.start()
+        node_service_control.enable()
+        node_service_control.start()
     except BaseException:
         tell("the migration failed; restarting Pacemaker")
         _restore_pacemaker(theirs.document, enabled, entrance.roll_back, keeps_corosync=keeps)
@@ -278,9 +278,11 @@ def roll_back(
 
 def _stop(*, keeps_corosync: bool) -> None:
     if keeps_corosync:
-        node_service.run_program(["systemctl", "stop", node_service.UNIT], seconds=node_service.STOP_S_MAX)
+        node_service_control.run_program(
+            ["systemctl", "stop", node_service_control.UNIT], seconds=node_service_control.STOP_S_MAX
+        )
     else:
-        node_service.stop()
+        node_service_control.stop()
 
 
 def _retire_own_files(directories: NodeDirectories) -> None:
@@ -303,7 +305,7 @@ def _restore_pacemaker(
         put_files_away()
         systemd_settings.remove_drop_in()
         systemd_settings.release_resource_units(to_pacemaker=cib)
-        node_service.enable(wanted=False)
+        node_service_control.enable(wanted=False)
         system_setup.release()
         pacemaker_control.start(enabled)
 

@@ -11,9 +11,9 @@ import time
 from pathlib import Path
 
 from heartbeat.systemd_unit import SYSTEMD
-from host.joining.node_service import run_program
+from host.joining.node_service_control import run_program
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 UNIT = "heartbeat"
 LOCAL, FOREIGN, ALL, CHANGING = "local", "foreign", "all", "transition"

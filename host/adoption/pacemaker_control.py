@@ -12,9 +12,9 @@ from cib.document import Document
 from cib.values.scalars import is_false
 from host.adoption import pacemaker_maintenance
 from host.adoption.preflight import Sbd
-from host.joining.node_service import run_program
+from host.joining.node_service_control import run_program
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from stonith.sbd import SETTINGS, read_settings
 
 PROGRAMS = Path("/usr/sbin")

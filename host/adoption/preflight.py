@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterator
 
 from msgspec import Struct
 
-from cib.catalogue.supported_classes import why_not_run
+from cib.catalogue.supported_resource_classes import why_not_run
 from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element
 from host.adoption.corosync_conf import Corosync
 from host.joining.messages import Finding
-from manage.configuration.corosync_dependents import corosync_dependent_service
+from manage.configuration.resources_needing_corosync import corosync_dependent_service
 from stonith.sbd import SETTINGS
 
 KEEP = "--keep-corosync"

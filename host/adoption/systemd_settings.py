@@ -23,7 +23,7 @@ from lrmd.systemd import drop_in
 from manage.agents.metadata import units
 from manage.agents.systemd_dependencies import UnitDependencies, settings_in
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
 ENVIRONMENTS = (Path("/etc/default/pacemaker"), Path("/etc/sysconfig/pacemaker"))

@@ -5,6 +5,6 @@
 - `corosync_files`: Corosync's files
 - `creation`: creation of a backup
 - `restore_plan`: validation of a backup and its adaptation to the local machine
-- `surviving_nodes`: detection of nodes that are still running
+- `running_node_detection`: detection of nodes that are still running
 - `restoring`: installation of the files and start of the node
 """

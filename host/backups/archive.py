@@ -28,7 +28,7 @@ from host.joining.messages import Interface
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 FORMAT = 1
 """The format version. It changes only for incompatible changes, not for new fields that have defaults."""

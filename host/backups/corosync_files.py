@@ -7,13 +7,13 @@ from pathlib import PurePosixPath
 
 from msgspec import Struct
 
-from heartbeat.addresses import parsed
 from heartbeat.config.corosync_conf import BadConf, decoded, encoded, parse, with_entry
+from heartbeat.ip_addresses import parsed
 from host.corosync import node_list
 from host.joining.messages import Finding, Machine
 from ipc import exit_codes
 from ipc.system.linux_distribution import DEBIAN, FEDORA
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 CONF = PurePosixPath("/etc/corosync/corosync.conf")
 DIRECTORIES = (CONF.with_name("qdevice"), CONF.with_name("uidgid.d"))

@@ -16,21 +16,21 @@ from cib.configuration import resources
 from cib.document import Document
 from cib.schema import validate
 from cib.store import Store
-from heartbeat.addresses import is_ipv6
 from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.ip_addresses import is_ipv6
 from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.backups import corosync_files, required_files
 from host.backups.archive import BYTES_MAX, Backup, BackupOrigin, Place, SavedFile, from_bytes, to_bytes
 from host.install.system_files import CONSOLE
+from host.joining.config_file_transfer import AUTHKEYS, BACKUP_PREFIX, HA_CF, belongs_to_one_cluster
 from host.joining.host_facts import interfaces
 from host.joining.messages import Finding, Interface
-from host.joining.node_files import AUTHKEYS, BACKUP_PREFIX, HA_CF, belongs_to_one_cluster
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.tickets import tickets
 from stonith import sbd
 

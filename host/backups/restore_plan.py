@@ -17,23 +17,23 @@ from cib.disk.startup_recovery import file_errors
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
+from cib.property_requests import set_property
 from cib.requests import Request
 from cib.schema import validate
-from cib.settings import set_property
-from heartbeat.addresses import canonical_address, is_ipv6, is_link_local, parsed
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
 from heartbeat.config.links import Link, Mcast, Ucast
+from heartbeat.ip_addresses import canonical_address, is_ipv6, is_link_local, parsed
 from host.backups import corosync_files, required_files
 from host.backups.archive import Backup, BackupOrigin, SavedFile
 from host.backups.corosync_files import Ring
-from host.joining.links import with_interface_names
+from host.joining.config_file_transfer import AUTHKEYS, HA_CF
+from host.joining.interface_matching import with_interface_names
 from host.joining.messages import Finding, Interface, Machine
-from host.joining.node_files import AUTHKEYS, HA_CF
 from ipc import exit_codes
-from ipc.text.config_problems import Problem, render
-from manage.common.failure import Failure
+from ipc.text.config_file_errors import Problem, render
+from manage.common.tool_error import Failure
 
 _MAINTENANCE = "/cib/configuration/crm_config/cluster_property_set/nvpair[@name='maintenance-mode']"
 _OF_ONE_NODE = ("console.pem",)

@@ -12,11 +12,11 @@ from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.messages import Engine
 from heartbeat.systemd_unit import SYSTEMD
 from host.backups.archive import BackupOrigin, SavedFile
-from host.corosync import processes
-from host.joining import node_service
-from host.joining.member_client import roll_back_join
+from host.corosync import service_control
+from host.joining import node_service_control
+from host.joining.config_file_transfer import JoinFiles, belongs_to_one_cluster
 from host.joining.messages import File, Finding
-from host.joining.node_files import JoinFiles, belongs_to_one_cluster
+from host.joining.new_node_client import roll_back_join
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from manage.common.atomic_files import write_atomically
@@ -59,15 +59,15 @@ def restore(
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
             if not link.is_symlink():
                 undo.callback(link.unlink, missing_ok=True)
-            node_service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
+            node_service_control.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
         _reload_systemd()
         if engine == "corosync":
-            processes.stop()  # The package may have started Corosync with its default configuration.
-            undo.callback(processes.stop)
-            undo.callback(node_service.stop)
-        node_service.start()
+            service_control.stop()  # The package may have started Corosync with its default configuration.
+            undo.callback(service_control.stop)
+            undo.callback(node_service_control.stop)
+        node_service_control.start()
         if engine == "corosync":
-            processes.sync_qdevice()
+            service_control.sync_qdevice()
         undo.pop_all()
 
 
@@ -92,4 +92,4 @@ def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
 
 def _reload_systemd() -> None:
     if SYSTEMD.is_dir():
-        node_service.run_program(["systemctl", "daemon-reload"])
+        node_service_control.run_program(["systemctl", "daemon-reload"])

@@ -16,7 +16,7 @@ from ipc import exit_codes
 from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.linux_distribution import this_family
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 INSTALL = this_family().install("corosync")
 _PLACES = (Path("/usr/sbin"), Path("/usr/bin"))

@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from heartbeat.addresses import parsed
 from heartbeat.config.corosync_conf import (
     BadConf,
     Section,
@@ -23,6 +22,7 @@ from heartbeat.config.corosync_nodes import ListedNode, number
 from heartbeat.config.corosync_nodes import listed as listed
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, with_scaled_consensus
+from heartbeat.ip_addresses import parsed
 
 PORT_DEFAULT = 5405
 """The default UDP port of link 0. Each further link uses the next port."""

@@ -18,8 +18,8 @@ from heartbeat.config.corosync_conf import parse, with_value, without_section
 from heartbeat.corosync.config_files import DIRECTORY
 from host.corosync import local_corosync, node_list
 from ipc import exit_codes
-from manage.actions.node_commands import command_error_text, is_local_node, put_file, run_on
-from manage.common.failure import Failure
+from manage.actions.run_on_nodes import command_error_text, is_local_node, put_file, run_on
+from manage.common.tool_error import Failure
 
 DATABASE = DIRECTORY / "qdevice/net/nssdb"
 """The NSS database with the cluster's client certificate, which all nodes share."""

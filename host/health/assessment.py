@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from cib.document import Document
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from crmd.messages import Divergence
 from host.health.database_replication import about_replication
 from manage.actions.move_constraints import MoveConstraint
-from manage.common.remedy import advise
+from manage.common.suggested_fix import advise
 from manage.configuration.monitors_check import check_monitors, unmonitored
 from manage.simulation.inactive_resources import InactiveReason
-from manage.status.background_checks import not_run
-from manage.status.finding import REMEMBERED_S, RISK, Finding
+from manage.status.background_health_results import not_run
 from manage.status.health import findings
+from manage.status.health_finding import REMEMBERED_S, RISK, Finding
 from manage.status.model import ClusterStatus
 
 A_FILE = not_run("this is a file, not a running cluster")

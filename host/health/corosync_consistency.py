@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator, Mapping
 from msgspec.structs import replace
 
 from heartbeat.file_changes import RingNow
-from host.corosync.rollout import ENCRYPTION_PATHS
-from manage.common.remedy import advise
-from manage.status.finding import RISK, WRONG, Finding
+from host.corosync.config_rollout import ENCRYPTION_PATHS
+from manage.common.suggested_fix import advise
+from manage.status.health_finding import RISK, WRONG, Finding
 
 Rings = Mapping[str, RingNow]
 """The Corosync state of each node."""

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from cib.document import Document
-from manage.common.remedy import Remedy, advise
-from manage.replication.collection import check_replication
-from manage.replication.instances import DRBD, REDIS
-from manage.replication.replicas import Replica, Sync
-from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.common.suggested_fix import Remedy, advise
+from manage.replication.promotable_instances import DRBD, REDIS
+from manage.replication.redis_state_collection import check_replication
+from manage.replication.replica_sync_state import Replica, Sync
+from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
 
 _CHECKED = (REDIS, DRBD, "pgsql")

@@ -9,18 +9,18 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from crmd.messages import NodeFiles
-from heartbeat.addresses import is_ipv6
 from heartbeat.config.cluster_wide_settings import STARTUP_ONLY, differences
 from heartbeat.config.key_compatibility import key_conflicts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
+from heartbeat.ip_addresses import is_ipv6
 from host.health import corosync_consistency
 from host.joining.join_checks import CLOCKS_MS_MAX
 from host.restarting.risks import file_risks
 from ipc.system.linux_distribution import this_family
-from ipc.text.config_problems import Severity
+from ipc.text.config_file_errors import Severity
 from manage.common.durations import human_duration
-from manage.common.remedy import Remedy, advise
-from manage.status.finding import REMEMBERED_S, RISK, WRONG, Finding
+from manage.common.suggested_fix import Remedy, advise
+from manage.status.health_finding import REMEMBERED_S, RISK, WRONG, Finding
 
 _HA_CF = "/etc/ha.d/ha.cf"
 _AUTHKEYS = "/etc/ha.d/authkeys"

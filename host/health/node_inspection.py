@@ -22,8 +22,8 @@ import msgspec
 from cib.configuration import MachineAddress, remote_nodes
 from cib.document import Document
 from crmd.client import ClientError
-from host.health.remote_ports import about_port
-from host.health.service_disks import CIB_DISK_FULL, about_cluster_disks, about_disks
+from host.health.filesystem_checks import CIB_DISK_FULL, about_cluster_disks, about_disks
+from host.health.remote_node_port_check import about_port
 from host.install.system_files import REMOTE
 from host.joining.join_checks import about_resolving
 from ipc.access.secret_masking import MASK
@@ -31,17 +31,17 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.transport.safe_decoding import from_json
 from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
-from manage.actions.node_commands import PARALLEL_NODES_MAX
 from manage.actions.node_inspection import inspect_node
 from manage.actions.remote_node_requests import joined_machines
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.agents.agent_process import run_agent_locally
 from manage.agents.manual_operations import operation_on
 from manage.agents.metadata import read_metadata
-from manage.backend import Backend
-from manage.common.remedy import advise
+from manage.cib_backend import Backend
+from manage.common.suggested_fix import advise
 from manage.configuration.systemd_units_check import check_units, units_of
-from manage.history.source import log_of
-from manage.status.finding import RISK, UNSEEN, WRONG, Finding
+from manage.history.log_locations import log_of
+from manage.status.health_finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.stopped_resources import listed
 from ocf.agent import Exit
 from ocf.lib import arp

@@ -9,15 +9,15 @@ from contextlib import suppress
 from cib.document import Document
 from crmd.client import ClientError
 from host.health.assessment import A_FILE, about_divergences, all_findings
-from host.health.live_checks import NotPrivileged, run_live_checks
-from manage.actions.editing import read_copy
+from host.health.checks_on_nodes import NotPrivileged, run_live_checks
+from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import leftovers
-from manage.backend import Backend
-from manage.configuration.plan import inactive_reasons_of
+from manage.cib_backend import Backend
+from manage.configuration.predicted_actions import inactive_reasons_of
 from manage.configuration.verify import verify_cib
-from manage.status.background_checks import expire_report, read_report
+from manage.status.background_health_results import expire_report, read_report
 from manage.status.controller_status import query_controller_status
-from manage.status.finding import Finding
+from manage.status.health_finding import Finding
 from manage.status.model import ClusterStatus
 from manage.status.service_status import read_status_with_services
 from manage.status.stopped_resources import names_to_explain

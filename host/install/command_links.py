@@ -16,11 +16,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from crmd import corosync_conf, pacemaker_files
+from crmd import corosync_conf, pacemaker_cib_mirror
 from host.install import pacemaker_detection
-from host.install.diversions import PACKAGE, Diversion, Diversions
 from host.install.errors import InstallError
-from host.install.locations import OWN_NAME, PROGRAMS, grammars, own_program, programs
+from host.install.file_diversions import PACKAGE, Diversion, Diversions
+from host.install.installed_paths import OWN_NAME, PROGRAMS, grammars, own_program, programs
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 
@@ -65,8 +65,8 @@ def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: 
                 diversions.remove(path)
         _fill(root, grammars())
         with suppress(OSError):  # This step is optional. The controller retries it and logs any error.
-            if pacemaker_files.take_over(root):
-                pacemaker_files.update_mirror(root, below(root, NodeDirectories.from_environment({}).cib))
+            if pacemaker_cib_mirror.take_over(root):
+                pacemaker_cib_mirror.update_mirror(root, below(root, NodeDirectories.from_environment({}).cib))
         return sorted(path for path in wanted if os.path.lexists(below(root, _aside(path))))
 
 
@@ -91,7 +91,7 @@ def restore_originals(root: Path = MACHINE) -> list[Path]:
                 _unlink(below(root, path), ours)
         below(root, MARK).unlink(missing_ok=True)
         corosync_conf.restore_original(root)
-        pacemaker_files.restore_originals(root)
+        pacemaker_cib_mirror.restore_originals(root)
         return sorted(restored)
 
 

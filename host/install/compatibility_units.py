@@ -16,7 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from host.install.command_links import below
-from host.install.locations import interpreter
+from host.install.installed_paths import interpreter
 from host.install.unit_stop_hooks import COROSYNC, ON_COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
 from ipc import entry_points
 from ipc.files.permissions import make_directory

@@ -10,7 +10,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from heartbeat.systemd_unit import OURS, UNIT
-from host.install.locations import directory_of_programs
+from host.install.installed_paths import directory_of_programs
 from host.install.system_files import unit, write
 
 _PLACE = Path("/etc/systemd/system") / UNIT

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from host.install.locations import directory_of_programs
+from host.install.installed_paths import directory_of_programs
 
 _DAEMONS = ("corosync", "pacemaker")
 """The name prefixes of the processes to detect."""

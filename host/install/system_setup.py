@@ -28,7 +28,7 @@ from host.install import (
     pcs_wrapper,
 )
 from host.install.errors import InstallError
-from host.install.locations import OWN_GRAMMARS, SHARED, directory_of_programs, package_home
+from host.install.installed_paths import OWN_GRAMMARS, SHARED, directory_of_programs, package_home
 from host.install.system_files import CONSOLE, settings, units, write
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory

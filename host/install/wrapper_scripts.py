@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from host.install.command_links import below, locked, restore, temporary_path
-from host.install.diversions import PACKAGE, Diversions
+from host.install.file_diversions import PACKAGE, Diversions
 from ipc.files.atomic_write import replace_file
 
 _OURS = b"#!/bin/sh\n# Written by Pacekeeper: "

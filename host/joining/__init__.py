@@ -2,13 +2,14 @@
 
 - `bootstrap`, `initial_config`: creation of a cluster
 - `token`, `messages`, `connection`: the join token, protocol and TLS connection
-- `invitation_control`, `invitation`, `listener`, `member_session`, `member_admission`: the inviting node's side of a
-  join
-- `member_client`: the new node's side of a join
+- `invitation_control`, `invitation`, `listener`, `inviting_node_session`, `member_admission`: the inviting node's side
+  of a join
+- `new_node_client`: the new node's side of a join
 - `join_checks`, `link_check`, `link_check_sockets`, `mtu_check`: preflight checks and network tests
-- `links`, `on_corosync`: the new node's links, for each cluster stack
-- `host_facts`, `node_files`, `node_service`, `node_removal`: the local machine's properties, files and daemons
+- `interface_matching`, `corosync_join`: the new node's links, for each cluster stack
+- `host_facts`, `config_file_transfer`, `node_service_control`, `node_removal`: the local machine's properties, files
+  and daemons
 - `membership_lock`: serialisation of joins and other membership changes
-- `remote_session`, `remote_admission`, `remote_client`, `remoted_control`: the join of a remote node
+- `remote_node_session`, `remote_node_admission`, `remote_node_client`, `remoted_control`: the join of a remote node
 - `ca_distribution`, `ca_rotation`: the certificate authority for remote nodes
 """

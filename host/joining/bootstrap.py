@@ -7,15 +7,15 @@ import time
 from collections.abc import Sequence
 
 from heartbeat.messages import Engine
-from host.corosync import processes
-from host.joining import initial_config, node_service, on_corosync
-from host.joining.member_client import roll_back_join
+from host.corosync import service_control
+from host.joining import corosync_join, initial_config, node_service_control
+from host.joining.config_file_transfer import AUTHKEYS, HA_CF, JoinFiles
 from host.joining.messages import File, Interface
-from host.joining.node_files import AUTHKEYS, HA_CF, JoinFiles
+from host.joining.new_node_client import roll_back_join
 from ipc import exit_codes
-from manage.actions.editing import edit
-from manage.backend import Backend, BackendError
-from manage.common.failure import Failure
+from manage.actions.edit_configuration import edit
+from manage.cib_backend import Backend, BackendError
+from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
 from manage.language.parse import parse_line
 
@@ -30,10 +30,10 @@ def create_cluster(
     """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
     files = first_files(links, name, engine)
     if engine == "corosync":
-        processes.stop()
+        service_control.stop()
     try:
         entrance.put(files)
-        node_service.start()
+        node_service_control.start()
         _wait_until_it_runs(backend)
         edit(backend, lambda copy: load_objects(copy, [parse_line(line) for line in _settings(name)], "update"))
     except BaseException:
@@ -48,7 +48,7 @@ def first_files(links: Sequence[Interface], name: str, engine: Engine) -> list[F
     return [
         File("config", AUTHKEYS, initial_config.authkeys(os.urandom(SECRET_BYTES)).encode(), 0o600),
         File("config", HA_CF, ha_cf.encode(), 0o644),
-        *(() if is_own else on_corosync.first_files(name, links)),
+        *(() if is_own else corosync_join.first_files(name, links)),
     ]
 
 

@@ -15,7 +15,7 @@ from typing import TypeVar
 
 import msgspec
 
-from heartbeat.addresses import canonical_address, on_device
+from heartbeat.ip_addresses import canonical_address, on_device
 from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
 from ipc.transport.blocking_client import FramedSocket, Unreachable

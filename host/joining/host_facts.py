@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from ipaddress import ip_interface
 from pathlib import Path
 
-from heartbeat.addresses import is_link_local
+from heartbeat.ip_addresses import is_link_local
 from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
 from host.corosync.local_corosync import real_program
 from host.install.pacemaker_detection import is_pacekeeper_tool

@@ -8,14 +8,14 @@ import shlex
 import signal
 import subprocess
 
-from heartbeat.addresses import with_port
+from heartbeat.ip_addresses import with_port
 from host.joining.connection import PORT_DEFAULT
 from host.joining.invitation import Kind
 from host.joining.listener import listener_pids
-from host.joining.node_service import own_command
+from host.joining.node_service_control import own_command
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 VALID_MIN = 15
 VALID_MIN_MAX = 24 * 60

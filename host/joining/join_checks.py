@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from heartbeat.addresses import is_ipv6, is_link_local
 from heartbeat.config.ha_cf_values import BadValue, node_name
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import FilesTaken
+from heartbeat.ip_addresses import is_ipv6, is_link_local
 from host.joining.messages import Finding, Heard, LinkOffer, Machine
 from ipc.system.linux_distribution import this_family
 from manage.common.durations import human_duration

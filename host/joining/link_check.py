@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from heartbeat.addresses import UDP_HEADER_BYTES, ip_header_bytes
+from heartbeat.ip_addresses import UDP_HEADER_BYTES, ip_header_bytes
 from host.joining.messages import Heard
 
 MARKER_BYTES = 16

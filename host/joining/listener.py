@@ -16,18 +16,18 @@ from collections.abc import Callable, Iterator
 from crmd.client import ClientError
 from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
 from host.joining.invitation import Invitation, Kind
+from host.joining.inviting_node_session import JoinSession
 from host.joining.member_admission import MemberAdmission
-from host.joining.member_session import JoinSession
 from host.joining.membership_lock import MembershipLock
 from host.joining.messages import PROTOCOL, Knock, Machine, Refused
-from host.joining.remote_admission import RemoteAdmission
-from host.joining.remote_session import RemoteJoinSession
+from host.joining.remote_node_admission import RemoteAdmission
+from host.joining.remote_node_session import RemoteJoinSession
 from host.joining.token import SECRET_BYTES, JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
-from manage.backend import LiveBackend
-from manage.common.failure import Failure, format_os_error
+from manage.cib_backend import LiveBackend
+from manage.common.tool_error import Failure, format_os_error
 
 PORTS = 16
 """The maximum number of open invitations. Each uses its own port."""

@@ -12,27 +12,27 @@ import msgspec
 from cib.configuration import cluster_options, highest_node_number, known_node_id, node_number
 from cib.tree.xml import descendants
 from crmd.client import ClientError
-from heartbeat.addresses import is_ipv6, is_loopback
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode
+from heartbeat.ip_addresses import is_ipv6, is_loopback
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.corosync import local_corosync as corosync_here
-from host.corosync.rollout import Rollout
-from host.joining import on_corosync
+from host.corosync.config_rollout import Rollout
+from host.joining import corosync_join
+from host.joining.config_file_transfer import HA_CF, shared_files
 from host.joining.host_facts import addresses_of, this_machine
+from host.joining.interface_matching import offers
 from host.joining.join_checks import about_pending_edits, about_resolving, same_but_for_case
-from host.joining.links import offers
 from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
-from host.joining.node_files import HA_CF, shared_files
-from host.joining.remote_admission import remote_names
+from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection
-from manage.actions.editing import edit, read_copy
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.nodes import add_node
-from manage.backend import LiveBackend
-from manage.common.failure import Failure
+from manage.cib_backend import LiveBackend
+from manage.common.tool_error import Failure
 from manage.status.reader import read_status
 
 GONE_S_MAX = 30.0
@@ -117,8 +117,8 @@ class MemberAdmission:
         if self._is_on_corosync:
             has_device = "corosync-qdevice" in (new.of_corosync or ())
             root = corosync_here.read_root()
-            yield from on_corosync.about_cluster(root, new.name, has_device=has_device)
-            if on_corosync.is_listed_at(root, new.name, own):
+            yield from corosync_join.about_cluster(root, new.name, has_device=has_device)
+            if corosync_join.is_listed_at(root, new.name, own):
                 return  # Any heartbeats come from the machine's own Corosync, which the join stops.
         heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
         if heard:
@@ -134,7 +134,7 @@ class MemberAdmission:
         config = self._config()
         if config.engine == "corosync":
             port = config.streamport or config.udpport
-            return on_corosync.offers(corosync_here.read_root(), this_machine().interfaces, port)
+            return corosync_join.offers(corosync_here.read_root(), this_machine().interfaces, port)
         try:
             return offers(config, this_machine().interfaces, own_ipv6_addresses(config.links))
         except LinkError as error:
@@ -155,7 +155,11 @@ class MemberAdmission:
     def files(self) -> tuple[File, ...]:
         """Return the files for a new node. The ha.cf still contains the inviting node's interface names."""
         ha_cf = File("config", HA_CF, (self._directories.config / HA_CF).read_bytes(), 0o644)
-        return (*shared_files(self._directories), ha_cf, *(on_corosync.shared_files() if self._is_on_corosync else ()))
+        return (
+            *shared_files(self._directories),
+            ha_cf,
+            *(corosync_join.shared_files() if self._is_on_corosync else ()),
+        )
 
     def bury(self, name: str) -> None:
         """Mark an unclean node as fenced, after the administrator has confirmed that its old machine is powered off."""
@@ -173,7 +177,7 @@ class MemberAdmission:
             document = self._backend.parsed()  # The CIB may still have the ID of a node that left.
             wanted_id = node_number(known_node_id(document, name) or "") or highest_node_number(document) + 1
             rollout = Rollout(self._backend.client(), force=force)
-            on_corosync.enlist(rollout, name, [address for _, address in addresses], wanted_id, trial=trial)
+            corosync_join.enlist(rollout, name, [address for _, address in addresses], wanted_id, trial=trial)
             return
         single = tuple((link.device, address) for link, address in addresses if link.kind == "ucast")
         self._enlisted[name] = tuple(address for _, address in single)

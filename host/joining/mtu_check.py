@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
-from heartbeat.addresses import without_zone
+from heartbeat.ip_addresses import without_zone
 from heartbeat.network.interfaces import family_of, socket_address, without_fragmentation
 from host.joining.link_check import headers_bytes
 from host.joining.messages import Finding

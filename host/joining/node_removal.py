@@ -6,10 +6,10 @@ import shutil
 
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from heartbeat.corosync.config_files import CONF, KEY
-from host.corosync import local_corosync, processes
+from host.corosync import local_corosync, service_control
 from host.install.system_setup import release
-from host.joining import node_service, remoted_control
-from host.joining.node_files import HA_CF
+from host.joining import node_service_control, remoted_control
+from host.joining.config_file_transfer import HA_CF
 from ipc.files.node_directories import NodeDirectories
 
 REMOVED = ".removed"
@@ -23,22 +23,22 @@ def deconfigure(directories: NodeDirectories) -> None:
         ha_cf.rename(ha_cf.with_name(HA_CF + REMOVED))
     if (directories.config / DIRECTORY).exists():  # These certificates could still control remote nodes.
         shutil.rmtree(directories.config / DIRECTORY)
-    node_service.enable(wanted=False)
+    node_service_control.enable(wanted=False)
     release()
 
 
 def leave_cluster(directories: NodeDirectories) -> None:
     """Stop and deconfigure this node and its Corosync, which would keep trying to join. Raises Failure and OSError."""
     on_corosync = local_corosync.is_engine()
-    node_service.stop()
+    node_service_control.stop()
     if on_corosync:
-        processes.stop()
+        service_control.stop()
         for path in (CONF, KEY):
             if path.exists():
                 path.rename(path.with_name(path.name + REMOVED))
     deconfigure(directories)
     if on_corosync:
-        processes.disable_units()
+        service_control.disable_units()
 
 
 def deconfigure_remote(directories: NodeDirectories) -> None:

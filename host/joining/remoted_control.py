@@ -16,12 +16,12 @@ from crmd.remote_access.remote_node_certificates import DEFAULT_PORT, DIRECTORY,
 from heartbeat.command import KEPT_VARIABLES
 from host.install.system_files import REMOTE
 from host.joining.messages import File
-from host.joining.node_service import STOP_S_MAX, has_unit, run_program
+from host.joining.node_service_control import STOP_S_MAX, has_unit, run_program
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 SETTINGS = f"{DIRECTORY}/settings"
 """The file with the daemon's environment variables, which its systemd unit also reads."""

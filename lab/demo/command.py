@@ -9,8 +9,8 @@ import msgspec
 
 from lab.console import is_installed
 from lab.demo.interrupts import Interrupts
-from lab.demo.stage import NamespaceDemo
-from lab.demo.story import Demo, DemoSite, run_demo, short
+from lab.demo.namespace_cluster import NamespaceDemo
+from lab.demo.scenario import Demo, DemoSite, run_demo, short
 from lab.loopback import LoopbackDemo
 from lab.namespaces.lab import available
 from lab.namespaces.node import LabError

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 import msgspec
 
 from cib.errors import CibError
-from lab.drill.messaging import CannotSimulate
 from lab.drill.model import ClusterModel
 from lab.drill.runner import simulate_seed
+from lab.drill.stack_settings import CannotSimulate
 from manage.drill.random_messages import Answer, Model, Request, Unplayable
 
 EMPTY_SEEDS_MAX = 5

@@ -8,7 +8,7 @@ from cib.values.scalars import interval_ms_or, leading_integer
 from lab.drill.model import SWITCH_NOTHING
 from lab.drill.observer import DrillObserver
 from lab.simulator.fence_devices import METADATA, Power
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lrmd.messages import Operation
 from stonith.device import Device
 from stonith.host_mapping import in_static_list, static_names

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from lab.drill.devices import Devices
 from lab.drill.model import ClusterModel, configured_name
 from lab.drill.observer import DrillObserver
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Weather
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.process import SimulatedProcess
 from lab.simulator.tiebreakers import ARBITER, ROUTER
 from manage.common.durations import human_duration

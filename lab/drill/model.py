@@ -10,19 +10,19 @@ from lxml import etree
 from cib import configuration
 from cib.document import Document
 from cib.tree.xml import Element
-from cib.upgrade.in_memory import upgrade_with_status
+from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from cib.values.attribute_names import base_name, promotion_score_name
 from cib.values.scalars import boolean_or, leading_integer, score_or
 from crmd.incidents.operation_timings import newest
 from crmd.recorded.fencer_adapter import devices_of
 from lab.drill.dependencies import Dependency, infer_dependencies
-from lab.drill.messaging import CannotSimulate, ignored_settings, scenario_of
+from lab.drill.stack_settings import CannotSimulate, ignored_settings, scenario_of
 from lrmd.messages import inner_name
-from manage.drill.evidence import operations_in_status
-from manage.drill.forecast import abbreviated_list
+from manage.drill.failover_forecast import abbreviated_list
+from manage.drill.forecast_inputs import operations_in_status
 from manage.drill.random_messages import Request
 from pengine.constants import PRIMITIVE
-from pengine.incremental.resource_components import Components
+from pengine.incremental.independent_resource_sets import Components
 from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack

@@ -9,10 +9,10 @@ from crmd.events import Scheduled
 from ipc.log.record import Note
 from lab.drill.dependencies import Dependency
 from lab.drill.model import SWITCH_NOTHING, ClusterModel, configured_name
-from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.inspection import MachineView, ProcessView
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.observer import Observer
 from lrmd.messages import Operation, inner_name
 from manage.common.durations import human_duration

@@ -19,17 +19,17 @@ from lab.drill.model import ClusterModel, configured_name
 from lab.drill.observer import ACTION_VERBS, AgentAction, DrillObserver
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.cluster import CorosyncCluster
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.world import BOOT_OFFSET_MS, World
 from manage.common.durations import human_duration
-from manage.drill.forecast import abbreviated_list
+from manage.drill.failover_forecast import abbreviated_list
 from manage.drill.random_messages import Played
 from manage.simulation.placement_explanation import describe_causes, remedies_for
 from pengine.constants import CLONE
+from pengine.explain.availability_types import Service, ServicePart
 from pengine.explain.explanation_types import PartView
 from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.explain.service_availability import services
-from pengine.explain.service_types import Service, ServicePart
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.status.cluster import read_cluster

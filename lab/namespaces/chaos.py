@@ -1,7 +1,7 @@
 """Injects rounds of random faults into a lab cluster and repairs them.
 
 A seed determines the faults and their order, but not when the daemons detect them. After each round,
-`lab.namespaces.settled` checks that the cluster has recovered.
+`lab.namespaces.recovery_checks` checks that the cluster has recovered.
 """
 
 import contextlib
@@ -10,7 +10,7 @@ import subprocess
 import time
 from collections.abc import Callable
 
-from lab.namespaces.harm import GONE, Agenda, weighted
+from lab.namespaces.fault_scheduling import GONE, Agenda, weighted
 from lab.namespaces.lab import Lab, boottime
 from lab.namespaces.node import LabError, Node
 

@@ -29,11 +29,11 @@ import msgspec
 from heartbeat.messages import Engine
 from lab import console
 from lab.namespaces import corosync
+from lab.namespaces.diagnostics import collect_diagnostics
 from lab.namespaces.fencing import NoAnswer, PowerSwitch
-from lab.namespaces.last_words import collect_diagnostics
-from lab.namespaces.lifeline import Lifeline
 from lab.namespaces.network import Bridge
 from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node, WaitTimeout
+from lab.namespaces.parent_pipe import Lifeline
 
 NETWORK = "172.16.20."
 FIRST_NODE = 31

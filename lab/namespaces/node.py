@@ -17,9 +17,9 @@ import msgspec
 
 from heartbeat.config.cluster_stack import recorded_engine
 from ipc.files.node_directories import NodeDirectories
-from lab.namespaces.lifeline import Lifeline
+from lab.namespaces.mounts import HOME, RootPlan
 from lab.namespaces.network import Bridge
-from lab.namespaces.root import HOME, RootPlan
+from lab.namespaces.parent_pipe import Lifeline
 
 HANGS_S = 600.0
 """The time after which a wait is considered hung. It is generous so that slow hosts do not cause failures."""

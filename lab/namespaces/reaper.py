@@ -11,8 +11,8 @@ from pathlib import Path
 
 import msgspec
 
-from lab.namespaces.lifeline import hold
-from lab.namespaces.root import RootPlan, prepare
+from lab.namespaces.mounts import RootPlan, prepare
+from lab.namespaces.parent_pipe import hold
 
 
 def main() -> None:

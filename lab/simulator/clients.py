@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, ClientReply, ClientRequest, Done, UpdateAttribute
 from crmd.peer_messages import Term
-from lab.simulator.machine import MachineCluster, SimulatedMachine
 from lab.simulator.nodes.controller import ControllerProcess
+from lab.simulator.nodes.machine import MachineCluster, SimulatedMachine
 from lab.simulator.observer import Observer
 from lab.simulator.scenario import MARK, MOVABLE, movable
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.configuration import resources
 from cib.document import Document
-from cib.typed.status_view import node_states
+from cib.typed_views.status_view import node_states
 from lab.simulator.checks.invariant import Invariant
 from lab.simulator.delays import Tempo
 from lab.simulator.faults.injector import Injector

@@ -8,7 +8,7 @@ from crmd.peer_messages import OfFencer, OfReplica, decode
 from crmd.states import TABLE, FsaInput, FsaStep, StateMachine
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Delivered, Transmit
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.native_messaging import MessagingProcess
 
 STEPS = tuple(

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.replica import Replica, ReplicaSettings
-from cib.replication.history import HistoryPoint, start
+from cib.replication.version_history import HistoryPoint, start
 from heartbeat.events import DurableState
 from lrmd.events import NoteOperation, SavedHead, SavedResource, UnfinishedOperation
 

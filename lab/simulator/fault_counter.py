@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.cluster import CorosyncCluster
+from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.nodes.process import SimulatedProcess
 from lab.simulator.scenario import Fault
 

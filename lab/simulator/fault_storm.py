@@ -14,7 +14,7 @@ from lab.simulator.concurrent_clients import BEGIN_MS, ConcurrentClients, with_t
 from lab.simulator.coverage import CountingMessaging, PeerMessages
 from lab.simulator.fault_counter import FaultCounter
 from lab.simulator.inspection import ProcessView
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
 from lab.simulator.observer import Observer
 from lab.simulator.scenario import Fault, Scenario, configuration

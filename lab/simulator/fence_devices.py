@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from lab.simulator.machine import MachineCluster, SimulatedMachine
+from lab.simulator.nodes.machine import MachineCluster, SimulatedMachine
 from lrmd.messages import Operation
 
 _METADATA = """<?xml version="1.0" ?>

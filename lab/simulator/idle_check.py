@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from cib.configuration import node_id
-from cib.typed.status_view import HistoryEntryView, node_history, node_states, remote_states
+from cib.typed_views.status_view import HistoryEntryView, node_history, node_states, remote_states
 from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.nodes.controller import ControllerProcess
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.remote_node import SimulatedRemote
 from lrmd.events import SavedResource
 from lrmd.messages import Finished, OperationStatus, outer_name

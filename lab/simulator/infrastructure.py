@@ -7,7 +7,6 @@ from collections.abc import Callable
 from cib.configuration import cluster_options, remote_nodes
 from cib.document import Document
 from crmd.events import Link
-from lab.simulator.agents import AgentFault
 from lab.simulator.checks.interruption import Instance
 from lab.simulator.checks.invariant import Invariant
 from lab.simulator.checks.resources import promotion_of
@@ -15,9 +14,10 @@ from lab.simulator.checks.suite import Invariants
 from lab.simulator.clients import Administrators
 from lab.simulator.delays import Tempo
 from lab.simulator.fence_devices import Power
-from lab.simulator.hypervisor import Transfer
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Network
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.hypervisor import Transfer
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.native_messaging import MessagingProcess
 from lab.simulator.nodes.process import SimulatedProcess
 from lab.simulator.nodes.remote_links import SimulatedLink

@@ -33,7 +33,7 @@ from heartbeat.supervision.events import ChildAttached, ProcessExited
 from heartbeat.views.departed_nodes import Departed
 from ipc.supervision import ViewState
 from ipc.time_units import Milliseconds
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
 
 MESSAGE_MS = 1

@@ -5,11 +5,11 @@ from pathlib import Path
 from lab.namespaces import containers
 from lab.namespaces.lab import AGENTS, boottime
 from lab.namespaces.node import Node
-from lab.namespaces.remote_machines import DAEMON, add_machine
+from lab.namespaces.remote_nodes import DAEMON, add_machine
 from lab.soak import ledger
 from lab.soak.client import PATIENCE_S, read_acknowledged
+from lab.soak.cluster import MARKERS, SERVICE, Site
 from lab.soak.report import Writes
-from lab.soak.site import MARKERS, SERVICE, Site
 
 REMOTE = "remote1"
 GUEST = "guest"

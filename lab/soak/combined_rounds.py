@@ -4,9 +4,9 @@ import contextlib
 import random
 from dataclasses import replace
 
-from lab.namespaces.harm import GONE, weighted
+from lab.namespaces.fault_scheduling import GONE, weighted
 from lab.namespaces.node import Node
-from lab.namespaces.remote_machines import DAEMON
+from lab.namespaces.remote_nodes import DAEMON
 from lab.soak.combined import BUNDLE, GUEST, REMOTE, CombinedSite
 from lab.soak.rounds import ASKS_S, Round, RoundRunner, SoakFault
 

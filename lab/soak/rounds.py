@@ -8,9 +8,9 @@ import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from lab.namespaces.harm import GONE, Agenda, weighted
+from lab.namespaces.fault_scheduling import GONE, Agenda, weighted
 from lab.namespaces.node import LabError, Node
-from lab.soak.site import MARKERS, SERVICE, Site
+from lab.soak.cluster import MARKERS, SERVICE, Site
 
 FAULTS = (
     ("power", 4),

@@ -21,7 +21,7 @@ from lrmd import python_agent_process
 from lrmd.agent_environment import EXIT_REASON_PREFIX, SYSTEM_PATH
 from lrmd.containers import agent_exec, confinement, init_process, seccomp
 from lrmd.containers.init_process import ContainerInit, ContainerStateUnknown
-from lrmd.containers.mounted_directory import ASK, TOOLS_INSIDE
+from lrmd.containers.shared_tool_directory import ASK, TOOLS_INSIDE
 from lrmd.messages import OcfExit
 from lrmd.worker_protocol import AgentCommand
 

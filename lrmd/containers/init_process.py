@@ -7,7 +7,7 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from lrmd.run_directory import process_start_time
+from lrmd.saved_state_files import process_start_time
 
 RUNTIMES = ("podman", "docker")
 

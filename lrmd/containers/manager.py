@@ -16,9 +16,9 @@ from ipc.log.record import Note
 from lrmd.agent_environment import DEFAULT_OCF_ROOT, ocf_environment
 from lrmd.agent_processes import AgentProcesses, ProcessEnd
 from lrmd.classes.agent_class import AgentNotFound, Launch, entries, is_name, read_text
-from lrmd.containers import init_process, mounted_directory, seccomp
+from lrmd.containers import init_process, seccomp, shared_tool_directory
+from lrmd.containers.cluster_tool_proxy import ToolAnswer, ToolCalls, ToolRequest
 from lrmd.containers.init_process import RUNTIMES, ContainerInit
-from lrmd.containers.tool_proxy import ToolAnswer, ToolCalls, ToolRequest
 from lrmd.events import SignalGroup
 from lrmd.messages import AgentName, Operation, inner_name
 
@@ -96,7 +96,7 @@ class HostedContainers:
             raise AgentNotFound(agent, "only agents of the class ocf can run in a bundle")
         resource, node = inner_name(operation.resource)
         if node and container in self._calls and self._node(container) != node:
-            (self._root / container / mounted_directory.NODE).write_text(node)
+            (self._root / container / shared_tool_directory.NODE).write_text(node)
             self._nodes[container] = node
         identity = self._watched[container].identity if self.watch(container) else _UNKNOWN
         words = (f"{self._root}/{container}", f"{self._notes}/{container}", identity, f"{agent.provider}/{agent.type}")
@@ -134,7 +134,7 @@ class HostedContainers:
             self._unwatch(container)
             self._calls.pop(container).close()
             self._nodes.pop(container, None)
-            mounted_directory.remove(self._root / container)
+            shared_tool_directory.remove(self._root / container)
         self._active = [name for name in self._calls if name in active]
 
     def tool_ended(self, end: ProcessEnd) -> None:
@@ -153,7 +153,7 @@ class HostedContainers:
             waiting.set_result(answer)
 
     def _open(self, container: str) -> None:
-        mounted_directory.provide(self._root / container)
+        shared_tool_directory.provide(self._root / container)
         if container not in self._calls:
             self._calls[container] = ToolCalls(self._root / container, partial(self._run_tool, container))
 
@@ -161,7 +161,7 @@ class HostedContainers:
         """Return a container's bundle node name, or an empty string before its first operation."""
         if container not in self._nodes:
             with contextlib.suppress(FileNotFoundError):
-                self._nodes[container] = (self._root / container / mounted_directory.NODE).read_text()
+                self._nodes[container] = (self._root / container / shared_tool_directory.NODE).read_text()
         return self._nodes.get(container, "")
 
     async def _run_tool(self, container: str, request: ToolRequest) -> ToolAnswer:

@@ -1,8 +1,8 @@
 """Starts, stops and monitors systemd units. Each operation runs in a process separate from the executor.
 
 - `operation`: the entry point
-- `states`: pure functions that map unit states to OCF results
-- `bus`: the D-Bus client
+- `unit_states`: pure functions that map unit states to OCF results
+- `dbus_client`: the D-Bus client
 - `drop_in`: the drop-in file that puts a unit under cluster control
 - `init_script`: status checks by init script, for units whose state is unreliable
 - `journal`: log lines for exit reasons

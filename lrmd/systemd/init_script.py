@@ -13,7 +13,7 @@ from pathlib import Path
 from lrmd.classes.agent_class import read_text
 from lrmd.classes.systemd_redirect import DESPITE_MASK, WITHOUT_REDIRECT
 from lrmd.exit_code_mapping import to_ocf
-from lrmd.systemd.states import ScriptStatus
+from lrmd.systemd.unit_states import ScriptStatus
 from ocf.agent import Exit
 
 _KNOWS_STATUS = re.compile(r"^[^#\n]*\bstatus\b|/init-d-script\b", re.MULTILINE)

@@ -17,8 +17,8 @@ from typing import NoReturn
 
 from lrmd.classes.systemd_redirect import INIT_D
 from lrmd.systemd import drop_in, init_script, journal
-from lrmd.systemd.bus import BusUnavailable, Systemd, SystemdRefusal
-from lrmd.systemd.states import (
+from lrmd.systemd.dbus_client import BusUnavailable, Systemd, SystemdRefusal
+from lrmd.systemd.unit_states import (
     ScriptStatus,
     UnitState,
     UnitVerdict,

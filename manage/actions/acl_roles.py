@@ -9,10 +9,10 @@ from __future__ import annotations
 from cib.access.acls import Subject, permissions_of
 from cib.document import Document
 from ipc import exit_codes
-from manage.actions.editing import ActionError
+from manage.actions.edit_configuration import ActionError
 from manage.configuration.delete_objects import remove_object
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import AclTarget, Permission, Role
+from manage.language.parsed_objects import AclTarget, Permission, Role
 
 LOOK, OPERATE, ALL = "look", "operate", "all"
 NOTHING, OWN = "nothing", "own"

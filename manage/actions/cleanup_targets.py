@@ -10,11 +10,11 @@ from cib.values.attribute_names import PROMOTION_SCORE, FailureName, base_name
 from crmd.client import ClientError
 from crmd.messages import Done
 from ipc import exit_codes
-from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.nodes import delete_node_status, node_element, remove_node
 from manage.actions.resource_parameters import find_resource
-from manage.backend import Backend
-from manage.common.language_errors import did_you_mean
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 

@@ -7,7 +7,7 @@ from msgspec import Struct, field
 from cib.tree.location_constraints import node_locations
 from cib.tree.xml import Element
 from manage.common.xml_result import XmlTag
-from manage.configuration.references import constraints_of
+from manage.configuration.resource_references import constraints_of
 from manage.configuration.working_copy import WorkingCopy
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from manage.actions.node_commands import command_error_text, put_file, run_on
+from manage.actions.run_on_nodes import command_error_text, put_file, run_on
 
 _TIMEOUT_S = 60.0
 _READ = 'stat -c %a "$1" && cat "$1"'

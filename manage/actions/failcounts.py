@@ -9,10 +9,10 @@ from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from crmd.client import ClientError
 from ipc import exit_codes
-from ipc.text.integers import is_number
-from manage.actions.editing import ActionError, read_copy
+from ipc.text.integer_parsing import is_number
+from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.nodes import change_attribute, node_element
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
 
 
 def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") -> list[tuple[str, str, str]]:

@@ -11,8 +11,8 @@ from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import leading_integer
 from crmd.client import ClientError
 from manage.actions.cleanup_targets import check_resource
-from manage.actions.editing import read_copy
-from manage.backend import Backend, BackendError
+from manage.actions.edit_configuration import read_copy
+from manage.cib_backend import Backend, BackendError
 from manage.status.reader import read_status
 
 

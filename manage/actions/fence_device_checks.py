@@ -14,14 +14,14 @@ from crmd.messages import FenceRecord
 from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
 from manage.actions.watchdog_fencing import relied_on, watchdog_problems
-from manage.backend import Backend
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
-from manage.status.background_checks import expire_report
+from manage.status.background_health_results import expire_report
 from stonith.device import is_same_node
-from stonith.device_coverage import device_troubles, devices_without_targets, nodes_without_fencing
 from stonith.messages import DeviceAnswer
+from stonith.unfenceable_nodes import device_troubles, devices_without_targets, nodes_without_fencing
 
 _REQUESTS_PER_REBOOT = 5
 """A reboot takes five device requests: status, off, status, on, status. The IPMI agent logs in for each."""

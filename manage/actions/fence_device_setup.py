@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from manage.actions.device_queries import run_locally
+from manage.actions.fence_device_queries import run_locally
 from manage.agents.metadata import AgentMetadata, AgentParameter
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.agents_check import CLUSTER_SUPPLIED_PARAMETERS, is_bmc_agent
 from manage.language.word_splitting import quote
 from stonith.device import Device, is_same_node

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from crmd.client import Client, ClientError
 from crmd.messages import FenceRecord
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.backend import Backend
+from manage.actions.edit_configuration import ActionError
+from manage.cib_backend import Backend
 from stonith.device import FenceAction
 
 _OUTCOME_S = 180

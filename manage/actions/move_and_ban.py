@@ -7,14 +7,14 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from cib.catalogue.supported_classes import is_of_pacekeeper
-from manage.actions.editing import ActionError, edit, read_copy
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.move_constraints import ban, clear, parent_scope_notice, prefer
 from manage.actions.resource_parameters import find_resource
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
-from manage.backend import Backend
-from manage.common.remedy import Remedy, remedy
-from manage.configuration.plan import destinations_of, interruptions, steps_of
+from manage.cib_backend import Backend
+from manage.common.suggested_fix import Remedy, remedy
+from manage.configuration.predicted_actions import destinations_of, interruptions, steps_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.simulation.placement_explanation import remedies_for, text_lines
 from manage.status.queries import placed_on

@@ -12,9 +12,9 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.common.language_errors import did_you_mean
-from manage.common.remedy import Remedy, advise
+from manage.actions.edit_configuration import ActionError
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.suggested_fix import Remedy, advise
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy

@@ -14,13 +14,13 @@ from crmd.remote_messages import INSPECTION_S, Inspect, Inspected
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.safe_decoding import from_json
-from manage.actions.node_commands import is_local_node
 from manage.actions.remote_node_requests import CONNECT_S, JoinedMachine, NoAnswer, ask_machine, joined_machines
+from manage.actions.run_on_nodes import is_local_node
 from manage.status.queries import active_nodes
 
 
 def inspect_node(document: Document, node: str, topic: str = "surroundings", question: bytes = b"") -> Inspected:
-    """Run the read-only program for a topic (see `crmd.daemon.inspector`) on a node. Raises ClientError.
+    """Run the read-only program for a topic (see `crmd.daemon.health_inspection_runner`) on a node. Raises ClientError.
 
     A member of an earlier version ignores the topic and reports its surroundings, so validate the output.
     """

@@ -12,9 +12,9 @@ from cib.status import delete_foreign_attribute, set_transient_attribute
 from cib.tree.xml import Element, children, descendants, new_element, to_line
 from crmd.client import ClientError
 from ipc import exit_codes
-from manage.actions.editing import ActionError, edit, read_copy
-from manage.backend import Backend, BackendError
-from manage.common.language_errors import did_you_mean
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.cib_backend import Backend, BackendError
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
 

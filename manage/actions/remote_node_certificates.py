@@ -10,7 +10,7 @@ from ipc import exit_codes
 from ipc.files.permissions import confine, make_directory
 from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 _ORGANISATION = "Pacekeeper remote nodes"
 _COMMON_NAME_BYTES_MAX = 64

@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.common.language_errors import did_you_mean
+from manage.actions.edit_configuration import ActionError
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.attribute_precedence import has_rule, in_order, override_notices
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy

@@ -6,10 +6,10 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from manage.actions.editing import ActionError
+from manage.actions.edit_configuration import ActionError
 from manage.actions.resource_parameters import find_resource, get_parameter, set_meta_of
-from manage.backend import Backend
-from manage.common.remedy import Remedy, remedy
+from manage.cib_backend import Backend
+from manage.common.suggested_fix import Remedy, remedy
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import partial_status
 

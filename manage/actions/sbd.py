@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
-from manage.actions.node_commands import NodeResult, command_error_text, run_on
+from manage.actions.run_on_nodes import NodeResult, command_error_text, run_on
 from stonith.sbd import SETTINGS, disks_of, read_settings, timeouts_in
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}

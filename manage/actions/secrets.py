@@ -16,9 +16,9 @@ from ipc import exit_codes
 from ipc.access.secret_files import NoSecret, read_secret, secret_path
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import confine, make_directory
-from manage.actions.node_commands import NodeResult, command_error_text, is_local_node, run_on
+from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 _T = TypeVar("_T")
 _TIMEOUT_S = 30.0

@@ -5,8 +5,8 @@ from __future__ import annotations
 from cib.requests import Request
 from cib.tree.xml import Element
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.backend import Backend, BackendError
+from manage.actions.edit_configuration import ActionError
+from manage.cib_backend import Backend, BackendError
 from manage.tickets import TicketAttributes, change, removal, states, tickets
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, descendants, parent_of, parse_xml, to_canonical, to_line
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.backend import Backend
+from manage.actions.edit_configuration import ActionError
+from manage.cib_backend import Backend
 from manage.configuration.commit import Conflict, commit
 from manage.configuration.merge_documents import MergeConflict, merged
 from manage.configuration.working_copy import WorkingCopy

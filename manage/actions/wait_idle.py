@@ -10,9 +10,9 @@ from msgspec import Struct
 from cib.document import Document
 from crmd.client import ClientError
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.backend import Backend
-from manage.configuration.plan import steps_of
+from manage.actions.edit_configuration import ActionError
+from manage.cib_backend import Backend
+from manage.configuration.predicted_actions import steps_of
 from manage.status.model import FailureView
 from manage.status.operation_text import failure_line
 from manage.status.reader import read_status

@@ -13,8 +13,8 @@ from ipc import exit_codes
 from lrmd.exit_code_names import CODE_WORDS
 from lrmd.messages import AgentName, Operation
 from manage.agents.agent_process import LocalAgentResult
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 from pengine.constants import PRIMITIVE
 from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster

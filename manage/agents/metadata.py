@@ -18,7 +18,7 @@ from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, Operation
 from manage.agents.agent_process import INHERITED, LocalAgentResult, finder, run_agent_locally
 from manage.common.durations import seconds
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 METADATA_TIMEOUT_MS = 20_000
 _COSTLY_S = 60

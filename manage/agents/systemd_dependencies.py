@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from lrmd.classes.agent_class import entries, read_text
 from lrmd.classes.systemd import GENERATED, SystemdClass, unit_name
-from lrmd.systemd.states import NO_OP_PROGRAMS
+from lrmd.systemd.unit_states import NO_OP_PROGRAMS
 
 _LINKS = (".wants", ".requires", ".upholds")
 """The suffixes of the directories that contain symlinks to enabled units."""

@@ -11,7 +11,7 @@ from typing import IO, cast
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.size_limits import DOCUMENT_VARIABLE, limits_here
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 PACKED = (".bz2", ".gz", ".xz")
 """The suffixes of compressed files."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import ValueFormatError, parse_interval_ms
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from manage.common.option_parser import UsageError
 
 _UNITS = ((86_400, "d"), (3_600, "h"), (60, "min"), (1, "s"))

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 
 from ipc import exit_codes
 from ipc.version import VERSION
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 
 FOLLOWED_RELEASE = "3.0.2"
 VERSION_LINE = f"Pacemaker {FOLLOWED_RELEASE} (Pacekeeper {VERSION})\n"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import BinaryIO, TextIO
 
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 _UTF_16 = (b"\xff\xfe", b"\xfe\xff")
 """The UTF-16 byte-order marks."""

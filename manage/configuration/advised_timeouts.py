@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, children
 from manage.agents.metadata import read_metadata
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.working_copy import WorkingCopy
 
 BUILT_IN_TIMEOUT = "20s"

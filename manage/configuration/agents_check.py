@@ -12,8 +12,8 @@ from typing import Protocol
 from cib.configuration import remote_nodes
 from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
-from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, interval_ms_or, parse_interval_ms
+from cib.values.validation_reports import Report
 from crmd.client import ClientError
 from crmd.recorded.fencer_adapter import SELF_FENCING
 from ipc.agent_classes import WITH_PARAMETERS
@@ -25,7 +25,7 @@ from manage.agents.metadata import (
     read_metadata,
     standards,
 )
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.advised_timeouts import general_timeout
 from manage.configuration.sections import configuration_in
 from manage.configuration.systemd_units_check import UnitsCheck

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from cib.disk.archive_listing import ArchivedCib, archived
+from cib.disk.archived_versions import ArchivedCib, archived
 from cib.tree.xml import parse_xml
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.load_files import load_xml
 from manage.configuration.working_copy import WorkingCopy

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, add_element, children, clone, descendants, new_element, tag_of
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.sections import RESOURCES, kind_with_article, section_for
 from manage.configuration.show import referenced_ids
 from manage.configuration.working_copy import WorkingCopy

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from cib.document import Document
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS
 from cib.tree.xml import Element, children, descendants, find_by_id
-from cib.values.reports import Report
 from cib.values.scalars import score_or
+from cib.values.validation_reports import Report
 
 SET_TAGS = ("cluster_property_set", "instance_attributes", "meta_attributes", "utilization")
 

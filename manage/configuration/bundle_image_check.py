@@ -6,7 +6,7 @@ import subprocess
 from pathlib import PurePosixPath
 
 from cib.tree.xml import Element, to_line
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 
 NEEDED = ("grep", "awk", "ps", "cat")
 """The programs that agents need in addition to `sh`."""

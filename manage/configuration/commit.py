@@ -7,7 +7,7 @@ from cib.patches.diff import compare_by_journal
 from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.tree.xml import Element, children, clone, to_canonical, without_status
-from manage.backend import Backend, read_cib
+from manage.cib_backend import Backend, read_cib
 from manage.configuration.merge_documents import merged
 from manage.configuration.sections import CONTAINERS, RESOURCES, configuration_in, kind_of, object_id, objects_of
 from manage.configuration.working_copy import WorkingCopy

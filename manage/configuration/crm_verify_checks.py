@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import time
 
-from cib.catalogue.supported_classes import is_of_pacekeeper
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
 from cib.errors import ParseError
 from cib.tree.xml import Element
-from cib.upgrade.steps import NEWEST, upgrade
-from cib.values.reports import Report
+from cib.upgrade.upgrade_steps import NEWEST, upgrade
+from cib.values.validation_reports import Report
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 

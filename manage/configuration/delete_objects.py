@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from cib.catalogue.object_kinds import CONSTRAINTS
 from cib.tree.xml import Element, children, parent_of, tag_of
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.comments import set_comments
-from manage.configuration.references import drop_references
+from manage.configuration.resource_references import drop_references
 from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id
 
 if TYPE_CHECKING:

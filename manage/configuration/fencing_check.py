@@ -6,9 +6,9 @@ from collections.abc import Iterable
 
 from cib.configuration import cluster_options, fenceable_nodes, fencing_topology, nodes, remote_nodes, voters
 from cib.document import Document
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from crmd.recorded.fencer_adapter import devices_of
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.events import DevicesChanged
 from stonith.fencing_plan import device_sets

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, parent_of
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of, kind_with_article, outermost
 
 if TYPE_CHECKING:

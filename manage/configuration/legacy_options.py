@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cib.catalogue.former_names import CLUSTER_NAMES, DROPPED_CLUSTER_OPTIONS, FORMER_STACKS, TO_DEFAULTS
+from cib.catalogue.legacy_option_names import CLUSTER_NAMES, DROPPED_CLUSTER_OPTIONS, FORMER_STACKS, TO_DEFAULTS
 from cib.tree.elements import Tree
 from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element, children, clone, find_by_id, parent_of, shell_of, tag_of

@@ -6,14 +6,14 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 from manage.configuration.load_objects import update_from_xml
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.keywords import is_object_word
 from manage.language.line_continuation import line_at, logical_lines
-from manage.language.objects import ConfigurationObject
 from manage.language.parse import parse_line
+from manage.language.parsed_objects import ConfigurationObject
 
 
 def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace") -> None:

@@ -7,16 +7,16 @@ from contextlib import contextmanager
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.comments import add_comments, copy_inner_comments, set_comments
 from manage.configuration.delete_objects import remove_object
 from manage.configuration.group_members import free_members
 from manage.configuration.legacy_options import upgrade_legacy_options
-from manage.configuration.object_order import arrange, as_shown, key_of, keys_of
+from manage.configuration.object_sort_order import arrange, as_shown, key_of, keys_of
 from manage.configuration.raw_xml import put_raw
 from manage.configuration.sections import CONTAINERS, object_id
 from manage.configuration.working_copy import Loading, WorkingCopy, name_of
-from manage.language.objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
+from manage.language.parsed_objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
 
 
 def load_objects(

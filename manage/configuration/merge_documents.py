@@ -11,7 +11,7 @@ from cib.patches.diff import Touched
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, tag_of, to_canonical, to_line
 from manage.configuration.comments import copy_comments_above
-from manage.configuration.object_order import arrange, keys_of
+from manage.configuration.object_sort_order import arrange, keys_of
 from manage.configuration.sections import RESOURCES, configuration_in, section_for
 from manage.configuration.three_way_merge import ConflictingEdits, MergeSide, merge_three_way
 from manage.configuration.working_copy import WorkingCopy

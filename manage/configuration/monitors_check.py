@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from cib.document import Document
 from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element
-from cib.values.reports import Report
 from cib.values.scalars import interval_ms_or, is_false
+from cib.values.validation_reports import Report
 
 
 def unmonitored(document: Document) -> list[str]:

@@ -12,7 +12,7 @@ import msgspec
 
 from crmd.client import Client, ClientError, names_server
 from ipc import entry_points
-from manage.actions.node_commands import PARALLEL_NODES_MAX, ClusterTransportUnavailable, through_cluster
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX, ClusterTransportUnavailable, through_cluster
 from ocf.lib.configured_addresses import canonical, link_addresses
 from ocf.lib.machine_addresses import permanent_addresses
 

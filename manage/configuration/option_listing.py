@@ -11,8 +11,8 @@ from msgspec import Struct
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import RESOURCE_META
-from cib.catalogue.setting import Setting
 from ipc.version import VERSION
 from manage.common.xml_result import XmlTag
 

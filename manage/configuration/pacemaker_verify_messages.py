@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 
 _NO_FENCING = (
     "Resource start-up disabled since no fencing resources have been defined. Either configure some or disable fencing "

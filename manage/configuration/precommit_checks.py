@@ -8,11 +8,11 @@ from cib.checking.ignored_settings import check_ignored_settings
 from cib.document import Document
 from cib.errors import CibError
 from cib.tree.xml import Element
-from cib.values.reports import Report
-from manage.backend import Backend
+from cib.values.validation_reports import Report
+from manage.cib_backend import Backend
 from manage.configuration.agents_check import as_warnings
-from manage.configuration.plan import format_step, interruptions, steps_of
-from manage.configuration.removed_while_running import removed_running_primitives
+from manage.configuration.predicted_actions import format_step, interruptions, steps_of
+from manage.configuration.running_resource_removal import removed_running_primitives
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from cib.catalogue.object_kinds import DEFAULTS, OBJECTS
 from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.sections import RESOURCES, kind_with_article, section_for
-from manage.language.objects import RawXml
+from manage.language.parsed_objects import RawXml
 from manage.language.xml_conversion import read
 from manage.language.xml_reading import NotExpressible
 

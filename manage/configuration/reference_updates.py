@@ -11,8 +11,9 @@ from collections.abc import Iterable
 from cib.tree.elements import Tree
 from cib.tree.xml import REFERENCES, Element, children, clone, descendants, ids_in, parent_of, tag_of
 from cib.values.scalars import is_false, score_or
-from manage.configuration.name_index import NameIndex, in_order
-from manage.configuration.references import (
+from manage.configuration.id_index import NameIndex, in_order
+from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.resource_references import (
     PERMISSIONS,
     Reference,
     constraints_of,
@@ -24,7 +25,6 @@ from manage.configuration.references import (
     tag_and_template_members,
     tags_of,
 )
-from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import RESOURCES, configuration_in, kind_of, objects_in, outermost
 
 

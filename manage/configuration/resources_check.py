@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from ipc.lazy_import import on_demand
-from manage.backend import Backend
+from manage.cib_backend import Backend
 from manage.configuration.agents_check import AgentSource, as_warnings, check_agents
 from manage.configuration.bundle_image_check import check_images
 from manage.configuration.monitors_check import check_monitors

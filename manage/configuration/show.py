@@ -14,15 +14,15 @@ from cib.tree.xml import (
     to_text,
     without_status,
 )
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.comments import comment_lines, comment_lines_above
-from manage.configuration.object_order import as_shown
-from manage.configuration.references import refers_to
+from manage.configuration.object_sort_order import as_shown
+from manage.configuration.resource_references import refers_to
 from manage.configuration.sections import configuration_in, kind_of, object_id, objects_of, outermost, section_for
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import RawXml
+from manage.language.parsed_objects import RawXml
+from manage.language.quoting_and_highlighting import PLAIN, Style, Writer
 from manage.language.secret_values import PATTERNS, without_secrets
-from manage.language.write import PLAIN, Style, Writer
 from manage.language.xml_conversion import read, write
 from manage.language.xml_reading import NotExpressible
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.tree.xml import Element
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from lrmd.classes.lsb import LsbClass
 from lrmd.classes.systemd import unit_name
 from lrmd.classes.systemd_redirect import unit_of

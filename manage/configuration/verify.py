@@ -10,15 +10,15 @@ from cib.errors import ParseError
 from cib.schema import validate
 from cib.tree.source_positions import located
 from cib.tree.xml import Element, find_by_id, tag_of
-from cib.values.reports import Report, Severity
 from cib.values.scalars import INFINITY, is_false, score_or
+from cib.values.validation_reports import Report, Severity
 from ipc.version import NAME
 from manage.configuration.attribute_precedence import check_overridden
-from manage.configuration.corosync_dependents import corosync_dependent_service
 from manage.configuration.fencing_check import check_fencing
-from manage.configuration.migration_check import check_migration
-from manage.configuration.references import constraints_of, matches, references_of, tag_and_template_members
+from manage.configuration.live_migration_check import check_migration
 from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.resource_references import constraints_of, matches, references_of, tag_and_template_members
+from manage.configuration.resources_needing_corosync import corosync_dependent_service
 from manage.configuration.sections import kind_with_article
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from cib.tree.xml import Element, find_by_id
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from manage.configuration.working_copy import WorkingCopy
 from ocf.lib.configured_addresses import canonical
 

@@ -14,18 +14,19 @@ from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
 from cib.tree.schema_versions import version_of
 from cib.tree.xml import Element, children, clone, parent_of, parse_xml, shell_of, tag_of, to_line, without_status
-from manage.common.language_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.comments import add_comments, copy_inner_comments
 from manage.configuration.delete_objects import remove_object
+from manage.configuration.dotted_attribute_paths import find_value
 from manage.configuration.group_members import set_members
+from manage.configuration.id_index import NameIndex
 from manage.configuration.legacy_options import upgrade_legacy_options
-from manage.configuration.masked_values import unmask
+from manage.configuration.masked_secrets import unmask
 from manage.configuration.merge_options import merge
-from manage.configuration.name_index import NameIndex
 from manage.configuration.raw_xml import put_raw
 from manage.configuration.reference_updates import ObjectScope, ReferenceUpdater, pattern_changes
-from manage.configuration.references import constraints_of, rename_references
+from manage.configuration.resource_references import constraints_of, rename_references
 from manage.configuration.sections import (
     RESOURCES,
     configuration_in,
@@ -37,11 +38,11 @@ from manage.configuration.sections import (
     primitives,
     section_for,
 )
-from manage.configuration.value_paths import find_value
 from manage.language.object_types.acls import to_legacy_acl
 from manage.language.object_types.cluster import DEFAULT_SET_IDS
 from manage.language.object_types.resources import OPERATION
-from manage.language.objects import (
+from manage.language.parse import parse_line, parse_words
+from manage.language.parsed_objects import (
     AclTarget,
     AttributeSet,
     Bundle,
@@ -58,7 +59,6 @@ from manage.language.objects import (
     Tag,
     User,
 )
-from manage.language.parse import parse_line, parse_words
 from manage.language.typo_warnings import warnings_for_object
 from manage.language.word_splitting import Word
 from manage.language.xml_building import Context, OpenReference

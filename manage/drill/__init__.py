@@ -3,12 +3,12 @@
 | Module | Purpose |
 |---|---|
 | `failover_simulation` | runs the scheduler after a simulated node loss until the cluster is stable |
-| `evidence` | collects past starts, fencing tests, link states and replication states |
+| `forecast_inputs` | collects past starts, fencing tests, link states and replication states |
 | `quorum` | computes whether the surviving nodes have quorum |
-| `durations` | estimates the time for failure detection, fencing and operations |
-| `forecast` | combines these into one prediction per failure scenario |
-| `advice` | provides the advice for scenarios with problems |
-| `text` | formats the predictions |
-| `regressions` | finds regressions since the last nightly drill, and their causes |
-| `random_drill`, `random_messages`, `random_text` | inject random faults in a separate simulator process |
+| `recovery_time_estimates` | estimates the time for failure detection, fencing and operations |
+| `failover_forecast` | combines these into one prediction per failure scenario |
+| `remediation_advice` | provides the advice for scenarios with problems |
+| `forecast_output` | formats the predictions |
+| `forecast_regressions` | finds regressions since the last nightly drill, and their causes |
+| `random_drill`, `random_messages`, `random_drill_output` | inject random faults in a separate simulator process |
 """

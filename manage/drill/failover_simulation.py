@@ -13,12 +13,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.values.attribute_names import PROMOTION_SCORE, base_name
-from crmd.recorded.graph_actions import jobs_max
+from crmd.recorded.transition_actions import jobs_max
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.document.cluster_state import ClusterState, NodeStatus, ResourceHistory
 from pengine.document.constraints import LocationDefinition
+from pengine.explain.availability_types import Service, ServicePart
 from pengine.explain.service_availability import services
-from pengine.explain.service_types import Service, ServicePart
 from pengine.graph import RSC_OP, Action, Graph, Synapse
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import schedule

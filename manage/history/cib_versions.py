@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from cib.disk.archive_listing import HEAD_BYTES, CibHead, head_of
+from cib.disk.archived_versions import HEAD_BYTES, CibHead, head_of
 from cib.document import Document
 from cib.errors import CibError
 from cib.patches.diff import compare
@@ -17,9 +17,9 @@ from cib.patches.patch import Change, Delete, Patch
 from cib.tree.xml import MAX_BYTES
 from ipc import exit_codes
 from manage.common.compression import read_at_most
-from manage.common.failure import Failure
-from manage.history.stored_file import StoredFile
-from manage.status.change_labels import change_labels
+from manage.common.tool_error import Failure
+from manage.history.log_file_handle import StoredFile
+from manage.status.config_change_summary import change_labels
 
 
 class ArchivedVersion(Struct, frozen=True):

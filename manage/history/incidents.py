@@ -15,15 +15,15 @@ import msgspec
 from msgspec.structs import replace
 
 from crmd.client import Client, ClientError
+from crmd.incidents.incident_text import describe
 from crmd.incidents.records import Incident, Outage, merged
 from crmd.incidents.storage import DIRECTORY, IncidentFiles, NodeIncidents
-from crmd.incidents.wording import describe
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
-from manage.actions.node_commands import PARALLEL_NODES_MAX
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.common.durations import human_duration
-from manage.common.failure import Failure
-from manage.history.source import INCIDENTS, HistorySource, NodeLogs
+from manage.common.tool_error import Failure
+from manage.history.log_locations import INCIDENTS, HistorySource, NodeLogs
 from manage.history.transition_summary import listed
 from pengine.causes.incident_events import Code
 

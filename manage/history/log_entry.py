@@ -13,7 +13,7 @@ from typing import Literal
 from msgspec import Struct, field
 
 from cib.values.dates import fixed_zone
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from manage.history.legacy_log import with_legacy_fields
 from manage.history.time_formats import MONTHS
 

@@ -12,7 +12,7 @@ from typing import IO
 
 from manage.common.compression import is_packed, open_unpacked
 from manage.history.log_entry import LogEntry, TimestampParser, read_entry
-from manage.history.log_lines import check_encoding, read_lines, skip_line
+from manage.history.log_line_splitting import check_encoding, read_lines, skip_line
 
 FOLLOWING_MAX = 500
 """The maximum number of lines per entry. This bounds the memory used for a runaway program's output."""

@@ -15,7 +15,7 @@ from datetime import UTC, datetime, tzinfo
 
 from cib.values.dates import DAY_S, day_of, fixed_zone, instant_at, is_time_alone, parse_instant, wall_clock
 from cib.values.scalars import ValueFormatError
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 
 EXPECTED = "a time such as 10:15, '2026-03-01 10:15', 'Mar 1 10:15' or yesterday, or an age such as 2h"
 _UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": DAY_S, "w": 7 * DAY_S}

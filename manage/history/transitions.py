@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct, field
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from manage.common.compression import plain_name
 from manage.common.durations import human_duration
 from manage.history.log_entry import LogEntry

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ipc import exit_codes
-from manage.actions.node_commands import command_error_text, put_file, run_on
-from manage.common.failure import Failure
+from manage.actions.run_on_nodes import command_error_text, put_file, run_on
+from manage.common.tool_error import Failure
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects
 from manage.configuration.sections import kind_with_article
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.proposal import NodeFile, Proposal, Requirement
-from manage.language.objects import Monitor, Node, Properties, RawXml
-from ocf.lib.system_programs import SYSTEM_PATH
+from manage.language.parsed_objects import Monitor, Node, Properties, RawXml
+from ocf.lib.run_program import SYSTEM_PATH
 
 _ASK_S = _PUT_S = 60
 

@@ -11,7 +11,7 @@ from itertools import groupby
 from msgspec import Struct
 
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.language.secret_values import masked_text
 
 _WIDTH = 118

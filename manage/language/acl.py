@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from functools import cache
 
-from manage.common.language_errors import did_you_mean
-from manage.language.objects import Permission
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.language.parsed_objects import Permission
 
 SHORTCUTS: dict[str, tuple[str, str]] = {
     "meta": ("//primitive[@id='{}']/meta_attributes", "/nvpair[@name='{}']"),
@@ -44,7 +44,8 @@ class InvalidPermission(ValueError):
 
 
 def permission_from_words(access: str, words: list[str], description: str, identifier: str) -> list[Permission]:
-    """Parse the permissions of one `xml_reading`, `write` or `deny` clause. Raises `InvalidPermission`.
+    """Parse the permissions of one `xml_reading`, `quoting_and_highlighting` or `deny` clause. Raises
+    `InvalidPermission`.
 
     An attribute applies to the preceding type.
     """

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ipc.agent_classes import KNOWN
-from manage.common.language_errors import did_you_mean
-from manage.language.objects import AgentSpec
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.language.parsed_objects import AgentSpec
 
 DEFAULT_PROVIDER = "heartbeat"
 _OF_PACEMAKER = frozenset(

@@ -8,9 +8,9 @@ from itertools import pairwise
 
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.resource_meta import META_BY_NAME
-from manage.common.language_errors import did_you_mean
-from manage.language.objects import Pair
-from manage.language.terminals import KEYWORDS
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.language.grammar_terminals import KEYWORDS
+from manage.language.parsed_objects import Pair
 
 _FLAG = re.compile(r"[A-Za-z_][\w.\-]*$")
 _KEYWORDS = frozenset(word for words in KEYWORDS.values() for word in words)

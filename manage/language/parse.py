@@ -8,12 +8,12 @@ from functools import cache
 from msgspec import Struct
 
 from cib.tree.xml import MalformedXml, parse_xml
-from manage.common.language_errors import LanguageError, did_you_mean
-from manage.language import terminals
-from manage.language.constraint_items import TransformError
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.language import grammar_terminals
+from manage.language.constraint_parsing import TransformError
 from manage.language.keywords import KEYWORD_ALIASES, KEYWORDS, OBJECT_WORDS
 from manage.language.lalr_parser import END, Parser, Tables, UnexpectedWord
-from manage.language.objects import ConfigurationObject, RawXml
+from manage.language.parsed_objects import ConfigurationObject, RawXml
 from manage.language.parser_table_cache import kept_in, load_tables
 from manage.language.paste_errors import line_start_hint, starts_foreign_comment, typographic_quote
 from manage.language.syntax_tree import Token
@@ -72,7 +72,7 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
     try:
         tree = parser.end()
     except UnexpectedWord:
-        message = f"the line ends early: expected {_listed(terminals.labels(accepted))}"
+        message = f"the line ends early: expected {_listed(grammar_terminals.labels(accepted))}"
         raise LanguageError(keyword, message, line, len(line.rstrip()), len(line.rstrip()) + 1, syntax=True) from None
     try:
         return to_object(head, tree)
@@ -83,7 +83,7 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
 
 
 def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -> None:
-    terminal = terminals.classify(word.text, following, parser.choices())
+    terminal = grammar_terminals.classify(word.text, following, parser.choices())
     if terminal is not None:
         try:
             parser.feed(Token(terminal.name, word.text, word.start, word.end))
@@ -118,9 +118,9 @@ def _syntax_hint(word: str, accepted: list[str]) -> str:
         return ": a comment must start with # and be on its own line"
     if word.startswith("="):
         return ": write NAME=VALUE without spaces"
-    why = f": expected {_listed(expected)}" if (expected := terminals.labels(accepted)) else ""
+    why = f": expected {_listed(expected)}" if (expected := grammar_terminals.labels(accepted)) else ""
     why = why or (": expected the end of the line" if END in accepted else "")
-    return why + did_you_mean(word, terminals.literals(accepted))
+    return why + did_you_mean(word, grammar_terminals.literals(accepted))
 
 
 def _listed(names: list[str], limit: int = 6) -> str:

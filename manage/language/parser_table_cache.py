@@ -19,9 +19,9 @@ from ipc.lazy_import import on_demand
 from manage.language.lalr_parser import Tables
 
 if TYPE_CHECKING:
-    from manage.language import table_maker
+    from manage.language import parser_table_generator
 else:
-    table_maker = on_demand("manage.language.table_maker")
+    parser_table_generator = on_demand("manage.language.parser_table_generator")
 
 _FORM = 1
 """The version of the cache format."""
@@ -44,7 +44,7 @@ def load_tables(grammar: str, starts: tuple[str, ...], cache: str = "") -> Table
                 return kept[1]
         except (OSError, EOFError, TypeError, ValueError, IndexError):
             pass
-    tables = table_maker.make_tables(grammar, starts)
+    tables = parser_table_generator.make_tables(grammar, starts)
     if path:
         _write_cache(marshal.dumps((grammar, tables)), path)
     return tables

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import re
 
-from manage.language.constraint_items import (
-    TransformError,
-    canonical_role,
-)
+from manage.language.constraint_parsing import TransformError, canonical_role
 from manage.language.syntax_tree import SyntaxTree, Token
 
 XML_NAME = re.compile(r"[A-Za-z_][\w.\-]*$")

@@ -9,7 +9,14 @@ from difflib import get_close_matches
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import META_BY_NAME as known
 from cib.catalogue.resource_meta import RESOURCE_META
-from manage.language.objects import AttributeSet, ConfigurationObject, Container, Operations, Primitive, Properties
+from manage.language.parsed_objects import (
+    AttributeSet,
+    ConfigurationObject,
+    Container,
+    Operations,
+    Primitive,
+    Properties,
+)
 from manage.language.paste_errors import typographic_quote
 
 _KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "op_meta", "rule")

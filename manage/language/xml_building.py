@@ -11,7 +11,7 @@ from collections.abc import Callable
 from msgspec import Struct, field
 
 from cib.tree.xml import Element, children, descendants, find_by_id
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 
 _WITHOUT_ID = frozenset(
     {"operations", "select", "select_nodes", "select_fencing", "select_resources", "select_attributes", "docker",

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, parse_xml
 from manage.language.object_types import acls, alerts, cluster, constraints, resources
-from manage.language.object_types.converter import Kind, Kinds
-from manage.language.objects import ConfigurationObject, Monitor, RawXml
+from manage.language.object_types.converter_interface import Kind, Kinds
+from manage.language.parsed_objects import ConfigurationObject, Monitor, RawXml
+from manage.language.quoting_and_highlighting import Writer
 from manage.language.syntax_tree import SyntaxTree
-from manage.language.write import Writer
 from manage.language.xml_building import Context, assign_ids
 from manage.language.xml_reading import NotExpressible, check_values
 

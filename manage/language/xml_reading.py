@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, children, descendants, is_comment, tag_of
-from manage.language.constraint_items import (
-    ROLES,
-)
+from manage.language.constraint_parsing import ROLES
 
 
 class NotExpressible(Exception):

@@ -20,7 +20,7 @@ from manage.common.option_parser import FOLLOWED_RELEASE
 from manage.history.log_entry import LogEntry
 from manage.history.log_files import entries_between
 from manage.history.log_filters import about_nodes, is_event
-from manage.history.source import INPUTS, LOG_NAMES, ZONE_FILE
+from manage.history.log_locations import INPUTS, LOG_NAMES, ZONE_FILE
 from manage.history.transition_summary import FAILURES
 from pengine.local_timezone import local_zone
 

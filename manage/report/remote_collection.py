@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import BinaryIO
 
 from ipc import exit_codes
-from manage.actions.node_commands import ClusterTransportUnavailable, over_ssh, through_cluster
+from manage.actions.run_on_nodes import ClusterTransportUnavailable, over_ssh, through_cluster
 from manage.common.durations import human_duration
-from manage.common.failure import Failure
-from manage.history.source import unpack
-from manage.report.request import ReportRequest
+from manage.common.tool_error import Failure
+from manage.history.log_locations import unpack
+from manage.report.report_options import ReportRequest
 
 PROBLEMS = "problems.txt"
 """The file in which a node lists the items that it could not collect."""

@@ -7,8 +7,8 @@ from cib.tree.xml import Element, add_element
 from cib.values.attribute_names import attribute_id, fail_count_name, last_failure_name
 from cib.values.scalars import node_name_key
 from ipc import exit_codes
-from ipc.text.integers import is_number
-from manage.common.failure import Failure
+from ipc.text.integer_parsing import is_number
+from manage.common.tool_error import Failure
 from manage.simulation.injected_events import (
     ACTIVATING,
     FAILING,

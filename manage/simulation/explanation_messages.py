@@ -6,7 +6,7 @@ Placeholders are fields of the reason, and {id} is the resource being explained.
 
 from __future__ import annotations
 
-from manage.common.remedy import Remedy, advise
+from manage.common.suggested_fix import Remedy, advise
 from pengine.explain.explanation_types import Reason
 
 _OBSTACLES = {

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from manage.common.remedy import Remedy
+from manage.common.suggested_fix import Remedy
 from manage.simulation.placement_explanation import describe_by_node, describe_causes, remedies_for
 from pengine.explain.explanation_types import FAILURE_KINDS, PartView
 from pengine.explain.resource_placement import NothingToExplain, explain

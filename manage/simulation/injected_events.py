@@ -8,7 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from cib.values.scalars import is_false, is_true
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from manage.common.option_parser import UsageError
 from pengine.simulation.events import AttributeWritten
 from pengine.simulation.graph_execution import OperationFailure

@@ -9,9 +9,9 @@ from cib.errors import CibError
 from cib.schema import validate_root
 from cib.tree.source_positions import located
 from cib.tree.xml import Element, add_element, parse_cib
-from cib.upgrade.in_memory import upgrade_with_status
+from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from ipc import exit_codes
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 _SHOWN_MAX = 20
 """The maximum number of validation errors to show."""

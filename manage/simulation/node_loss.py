@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from cib.catalogue.supported_classes import is_of_pacekeeper
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from manage.simulation.event_injection import inject
 from manage.simulation.injected_events import FAILING, Injections, NodeModified, ResultInjected
 from manage.simulation.input_cib import read_document

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from cib.values.scalars import format_score
 from ipc import exit_codes
-from manage.common.failure import Failure
-from manage.common.language_errors import did_you_mean
-from manage.common.remedy import Remedy
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.suggested_fix import Remedy
+from manage.common.tool_error import Failure
 from manage.simulation.explanation_messages import TASKS, cause, contribution, describe_action_reason, relation, remedy
 from pengine.explain import resource_placement as engine
 from pengine.explain.explanation_types import ActionView, ActionWait, Explanation, NodeScore, PartView, Reason

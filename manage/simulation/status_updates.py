@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, add_element
 from cib.values.attribute_names import attribute_id
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 from pengine.simulation.events import AttributeWritten, Change, HistoryWritten, NodeDown
 from pengine.simulation.graph_execution import DOWN

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from manage.simulation.attributes_and_failures import Details
 from manage.simulation.injected_events import (
     OFFLINE,
     ONLINE,
@@ -12,13 +13,12 @@ from manage.simulation.injected_events import (
     ResultInjected,
     TicketModified,
 )
-from manage.simulation.status_details import Details
 from manage.simulation.transition_summary import TransitionSummary, summary_lines
+from manage.status.display_options import ShowOptions
 from manage.status.model import ClusterStatus
 from manage.status.node_text import node_blocks
-from manage.status.options import ShowOptions
 from manage.status.resource_text import resource_blocks
-from manage.status.text_blocks import item_lines
+from manage.status.text_layout import item_lines
 from pengine.scheduler import score_text
 from pengine.simulation.events import (
     AttributeWritten,

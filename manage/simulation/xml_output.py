@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from cib.values.scalars import format_score
 from manage.common.xml_result import XmlTag
+from manage.simulation.attributes_and_failures import Details
 from manage.simulation.injected_events import Injections, Modification, NodeModified, ResultInjected, TicketModified
-from manage.simulation.status_details import Details
 from manage.simulation.transition_summary import ResourceChange, TransitionSummary
 from manage.status.model import ClusterStatus
 from pengine.simulation.events import (

@@ -8,7 +8,7 @@ from cib.tree.schema_versions import NONE
 from cib.tree.xml import Element, add_element, parse_xml, serialise
 from crmd.messages import ClusterState
 from manage.status.model import ClusterStatus
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 
 _ONLINE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
 _OFFLINE = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import deque
 from datetime import tzinfo
 
-from cib.access.rights_summary import Part
+from cib.access.user_permission_summary import Part
 from cib.errors import CibError
 from cib.patches.patch import Patch
 from crmd.messages import CibChanged, CibContent, ClusterState
 from manage.common.available_memory import memory_left
 from manage.status.acl_filtered import with_membership
-from manage.status.incremental_state import IncrementalState
+from manage.status.incremental_cluster_state import IncrementalState
 from manage.status.recent_events import RecentEvents
 
 READ_MAX = 22

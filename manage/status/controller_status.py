@@ -8,7 +8,7 @@ from crmd.client_errors import ClientError
 from crmd.messages import FenceRecord
 from ipc.status_notices import Topic
 from ipc.version import NAME, VERSION
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
 from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 from manage.status.pending_actions import describe_pending
 

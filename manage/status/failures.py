@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from manage.common.durations import human_duration
-from manage.common.remedy import Remedy, advise
+from manage.common.suggested_fix import Remedy, advise
 from manage.status.model import ClusterStatus, FailureView
 from manage.status.operation_text import failure_line
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from manage.status.display_options import ShowOptions
 from manage.status.fencing_attempts import Attempts, failed_attempts
 from manage.status.model import ClusterStatus, FencingView
-from manage.status.options import ShowOptions
-from manage.status.text_blocks import Block, Item, format_timestamp
+from manage.status.text_layout import Block, Item, format_timestamp
 from stonith.messages import FencingState
 
 

@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from manage.actions.move_constraints import MoveConstraint
-from manage.common.remedy import Remedy, advise
+from manage.common.suggested_fix import Remedy, advise
 from manage.simulation.inactive_resources import PLANNED, InactiveReason
-from manage.status.checks import by_severity
 from manage.status.fencing_attempts import Attempts, failed_attempts
-from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.status.health_check_results import by_severity
+from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
-from manage.status.node_findings import (
+from manage.status.node_health_checks import (
     SET_UP_FENCING,
     SHOW_MEMBERSHIP,
     about_fenced_nodes,
@@ -26,9 +26,9 @@ from manage.status.node_findings import (
     about_quorum,
     cut_off_nodes,
 )
-from manage.status.notice_findings import about_notices
-from manage.status.resource_findings import about_failures, about_monitors, about_resources
-from manage.status.service_findings import about_services, about_troubled, exclude_recovering
+from manage.status.notice_health_checks import about_notices
+from manage.status.resource_health_checks import about_failures, about_monitors, about_resources
+from manage.status.service_health_checks import about_services, about_troubled, exclude_recovering
 from manage.status.stopped_resources import StoppedResources, listed, stopped_by_cause
 
 ALL_RUN, FENCED = "all enabled resources are running", "fencing is enabled"

@@ -8,8 +8,8 @@ import json
 from msgspec import Struct
 from msgspec import to_builtins as plain
 
+from manage.status.display_options import ShowOptions, shown_node, shown_resource
 from manage.status.model import ClusterStatus, NodeView, ResourceView
-from manage.status.options import ShowOptions, shown_node, shown_resource
 from manage.status.text import render_text
 
 

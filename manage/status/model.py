@@ -8,7 +8,7 @@ from msgspec import Struct, field
 
 from ipc.status_notices import Notices
 from manage.status.result_codes import status_text
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 from stonith.messages import FencingState
 
 UNKNOWN = "unknown"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ipc.text.integers import is_signed_number
+from ipc.text.integer_parsing import is_signed_number
+from manage.status.display_options import ShowOptions, shown_node, shown_resource
 from manage.status.model import ClusterStatus, NodeView
-from manage.status.options import ShowOptions, shown_node, shown_resource
 from manage.status.resource_text import brief_items, resource_line
-from manage.status.text_blocks import Block, Item
+from manage.status.text_layout import Block, Item
 
 
 def node_name(node: NodeView, detail: bool) -> str:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cib.values.scalars import readable_interval
+from manage.status.display_options import ShowOptions, shown_history, shown_node
 from manage.status.model import ClusterStatus, FailureView, HistoryView, OperationView
 from manage.status.node_text import node_name
-from manage.status.options import ShowOptions, shown_history, shown_node
-from manage.status.text_blocks import Block, Item, format_timestamp
+from manage.status.text_layout import Block, Item, format_timestamp
 
 
 def history_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:

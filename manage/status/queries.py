@@ -8,7 +8,7 @@ from cib.document import Document
 from cib.tree.xml import Element, children, clone, descendants, finder, shell_of, without_status
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status
 

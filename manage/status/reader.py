@@ -9,15 +9,14 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cib.catalogue.supported_classes import is_of_pacekeeper
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
 from cib.values.attribute_names import base_name
-from cib.values.element_protocol import Element
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import MINUS_INFINITY, add_scores, interval_ms_or, leading_integer, score_or
+from cib.values.xml_element_interface import Element
 from ipc.lazy_import import on_demand
-from ipc.text.integers import is_number
-from manage.status.history_selection import notable_histories
+from ipc.text.integer_parsing import is_number
 from manage.status.model import (
     UNKNOWN,
     AttributeView,
@@ -33,6 +32,7 @@ from manage.status.model import (
     StatusSummary,
     TicketView,
 )
+from manage.status.operation_history_filter import notable_histories
 from manage.status.result_codes import rc_text, status_text
 from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
 from pengine.document.cluster_state import ClusterState, HistoryEntry, ResourceHistory
@@ -41,7 +41,7 @@ from pengine.document.nvset_evaluation import evaluate
 from pengine.local_timezone import process_zone
 from pengine.placement.locations import unpack_location
 from pengine.status.cluster import read_cluster
-from pengine.status.history_order import sort_entries
+from pengine.status.operation_history_order import sort_entries
 from pengine.status.operation_result import PENDING
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster, Node, Resource

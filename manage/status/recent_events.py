@@ -5,7 +5,7 @@ from __future__ import annotations
 from cib.document import Document
 from cib.errors import CibError
 from cib.patches.patch import Patch
-from manage.status.patch_events import News, events_in_patch
+from manage.status.cib_patch_events import News, events_in_patch
 
 _KEPT_MAX = 50
 LASTS_S = 600

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import re
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
+from manage.status.display_options import ShowOptions, named_itself, shown_node, shown_resource
 from manage.status.model import (
     ClusterStatus,
     NodeView,
     ResourceView,
 )
-from manage.status.options import ShowOptions, named_itself, shown_node, shown_resource
-from manage.status.text_blocks import Block, Item, format_timestamp, plural
+from manage.status.text_layout import Block, Item, format_timestamp, plural
 
 
 def resource_line(

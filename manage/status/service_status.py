@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 
-from cib.catalogue.supported_classes import is_of_pacekeeper
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
 from manage.status.model import ClusterStatus
 from manage.status.reader import StatusReader

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime, tzinfo
 
 from manage.common.durations import human_duration
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 
 _HALF_A_DAY_S = 12 * 3600
 

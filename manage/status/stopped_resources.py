@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from msgspec import Struct
 
 from cib.values.attribute_names import base_name
-from manage.common.remedy import Remedy, advise
+from manage.common.suggested_fix import Remedy, advise
 from manage.simulation.inactive_resources import PLANNED, InactiveReason
 from manage.status.model import ClusterStatus, FailureView, ResourceView
 from manage.status.resource_location import primitive_names

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from manage.status.display_options import ShowOptions
 from manage.status.fencing_text import fencing_blocks
 from manage.status.model import ClusterStatus
 from manage.status.node_text import attribute_blocks, node_blocks
 from manage.status.operation_text import failure_blocks, history_blocks
-from manage.status.options import ShowOptions
 from manage.status.resource_text import ban_blocks, resource_blocks, ticket_blocks
 from manage.status.service_text import sentence
-from manage.status.text_blocks import Block, Item, format_timestamp, item_lines, plural
+from manage.status.text_layout import Block, Item, format_timestamp, item_lines, plural
 from pengine.local_timezone import process_zone
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ipc.status_notices import Topic
-from manage.common.remedy import Remedy, remedy
+from manage.common.suggested_fix import Remedy, remedy
 from manage.status.model import ClusterStatus, NodeView, ResourceView
-from manage.status.notice_findings import topic_of
+from manage.status.notice_health_checks import topic_of
 
 
 class Hindrance(Struct, frozen=True):

@@ -5,9 +5,9 @@ from __future__ import annotations
 import time
 
 from manage.common.xml_result import XmlTag
+from manage.status.display_options import ShowOptions, named_itself, shown_history, shown_node, shown_resource
 from manage.status.model import ClusterStatus, HistoryView, NodeView, ResourceView
-from manage.status.options import ShowOptions, named_itself, shown_history, shown_node, shown_resource
-from manage.status.text_blocks import format_timestamp
+from manage.status.text_layout import format_timestamp
 
 
 def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:

@@ -6,7 +6,8 @@ from manage.configuration.load_objects import load_objects
 from manage.configuration.sections import kind_with_article
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.line_continuation import logical_lines
-from manage.language.objects import (
+from manage.language.parse import parse_line
+from manage.language.parsed_objects import (
     Bundle,
     Colocation,
     ConfigurationObject,
@@ -16,7 +17,6 @@ from manage.language.objects import (
     Order,
     Primitive,
 )
-from manage.language.parse import parse_line
 from manage.wizards.arguments import FilledWizard, WizardError
 from manage.wizards.fencing_levels import prepend_levels
 

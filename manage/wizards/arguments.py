@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cib.values.scalars import is_true
 from ipc.system.linux_distribution import this_family
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.wizards.definition import NamedParameter, Preparation, Wizard, all_parameters, load
 from manage.wizards.parameter_types import KINDS, is_valid, pairs
 from manage.wizards.rendering import render_commands, render_lines, render_value

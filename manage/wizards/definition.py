@@ -10,7 +10,7 @@ from typing import Any, Literal
 from msgspec import Struct
 
 from ipc.system.linux_distribution import this_family
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 
 DIRECTORY = Path(__file__).parent / "data"
 

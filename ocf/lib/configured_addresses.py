@@ -12,7 +12,7 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
-from ocf.lib.system_files import read_all, rows
+from ocf.lib.system_config_files import read_all, rows
 
 _IFUPDOWN = ("/etc/network/interfaces", "/etc/network/interfaces.d/*")
 

@@ -4,7 +4,7 @@ import os
 import subprocess
 
 from ocf.agent import Exit, fail
-from ocf.lib.system_programs import SYSTEM_PATH
+from ocf.lib.run_program import SYSTEM_PATH
 
 
 def ip(*words: str) -> "subprocess.CompletedProcess[str]":

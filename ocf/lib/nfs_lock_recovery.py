@@ -14,7 +14,7 @@ from signal import SIGKILL, SIGTERM
 
 from ocf import processes
 from ocf.agent import Call, Exit, fail
-from ocf.lib.system_programs import run
+from ocf.lib.run_program import run
 
 STATE = Path("/var/lib/nfs")
 HOST = re.compile(r"[\w:][\w.:-]*", re.ASCII)

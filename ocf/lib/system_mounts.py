@@ -5,7 +5,7 @@ import os
 from ocf.lib import block_devices
 from ocf.lib.mount_sources import is_network
 from ocf.lib.mounts import Mount, unescape
-from ocf.lib.system_files import rows
+from ocf.lib.system_config_files import rows
 
 SYSTEM_DIRECTORIES = frozenset(
     {"/", "//", "/bin", "/boot", "/boot/efi", "/dev", "/dev/mqueue", "/dev/pts", "/dev/shm", "/efi", "/etc", "/lib"}

@@ -20,7 +20,7 @@ from signal import SIGKILL, SIGTERM
 from ocf import processes
 from ocf.agent import AgentError, Call, Exit, fail
 from ocf.lib.http_client import PageError, fetch
-from ocf.lib.system_programs import run
+from ocf.lib.run_program import run
 from ocf.processes import Process
 from ocf.state_file import read_state, write_state
 

@@ -13,8 +13,8 @@ from contents import DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, bundled_p
 from host.commands import COMMANDS
 from host.install import pcs_wrapper
 from host.install.compatibility_units import NAMES
-from host.install.diversions import OWN_LIST
-from host.install.locations import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
+from host.install.file_diversions import OWN_LIST
+from host.install.installed_paths import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
 from ipc.system.linux_distribution import FEDORA
 
 _HERE = Path(__file__).parent

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
-from cib.typed.changes import OperationRecorded
+from cib.typed_views.change_events import OperationRecorded
 
 
 class Code(StrEnum):

@@ -8,10 +8,10 @@ from msgspec import Struct
 
 from cib.document import Document
 from cib.patches.patch import Patch
-from cib.typed.changes import NodeStateChanged, OperationRecorded, ResourceHistoryRemoved, classify
+from cib.typed_views.change_events import NodeStateChanged, OperationRecorded, ResourceHistoryRemoved, classify
 from cib.values.attribute_names import base_name
 from pengine.causes.incident_events import Result
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 from pengine.status.operation_result import DONE, PENDING, RC_NOT_RUNNING, RC_OK, RC_PROMOTED
 from pengine.working_set.cluster_model import Cluster
 

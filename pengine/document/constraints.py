@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 import msgspec
 
 from cib.tree.rules import parse_rule
-from cib.values.element_protocol import Element
 from cib.values.rules import NodeCondition, Rule
 from cib.values.scalars import score_or
+from cib.values.xml_element_interface import Element
 from pengine.document.cluster_state import NodeDefinition
 from pengine.document.nvset_parser import SetReader
 from pengine.document.parse_cache import ElementChanges, cached_reader

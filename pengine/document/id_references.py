@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cib.values.element_protocol import Element
+from cib.values.xml_element_interface import Element
 from pengine.document.parse_cache import ElementChanges
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.values.element_protocol import Element
 from cib.values.scalars import score_or
+from cib.values.xml_element_interface import Element
 from pengine.document.cluster_state import NodeDefinition
 from pengine.document.nvset_parser import SetReader
 from pengine.document.parse_cache import ElementChanges, cached_reader

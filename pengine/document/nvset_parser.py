@@ -7,9 +7,9 @@ from datetime import tzinfo
 
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS
 from cib.tree.rules import parse_rule
-from cib.values.element_protocol import Element
 from cib.values.rules import Rule, uses_node_attributes
 from cib.values.scalars import score_or
+from cib.values.xml_element_interface import Element
 from pengine.document.cluster_state import EMPTY_BLOCK, NameValueBlock, NameValueSet
 from pengine.document.id_references import References
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cib.values.element_protocol import Element
 from cib.values.scalars import leading_integer
+from cib.values.xml_element_interface import Element
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 
 _RC_ERROR = 1

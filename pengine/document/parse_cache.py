@@ -18,7 +18,7 @@ from cib.tree.elements import (
     Inserted,
     JournalEntry,
 )
-from cib.values.element_protocol import Element
+from cib.values.xml_element_interface import Element
 
 T = TypeVar("T")
 

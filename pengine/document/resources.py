@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from cib.catalogue.supported_classes import why_not_run
-from cib.values.element_protocol import Element
+from cib.catalogue.supported_resource_classes import why_not_run
 from cib.values.scalars import bounded_integer, interval_ms_or, is_false
+from cib.values.xml_element_interface import Element
 from ipc.agent_classes import REMOVED
 from pengine.document.cluster_state import (
     BundleDefinition,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.values.element_protocol import Element
 from cib.values.scalars import is_true
+from cib.values.xml_element_interface import Element
 from pengine.document.cluster_state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
 from pengine.document.nvset_parser import SetReader, attributes_of
 from pengine.document.operation_history import read_history

@@ -12,7 +12,7 @@ from pengine.placement.node_ranking import assigned_nodes
 from pengine.status.resource_state import is_multiply_active
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_types import Colocation, TicketConstraint
-from pengine.working_set.score_ledger import Contribution
+from pengine.working_set.score_change_log import Contribution
 
 _HISTORY = frozenset({"not-installed", "hard-error", "fatal-error", "stop-failure", "on-fail", "masked-probe-failure"})
 _CLUSTER_WIDE = frozenset({"target-role", "clone-max", "not-run"})

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import msgspec
 
-from pengine.working_set.score_ledger import Contribution
+from pengine.working_set.score_change_log import Contribution
 
 FAILURE_KINDS = (
     "failed", "failed-there", "stop-failure", "fatal-error", "hard-error", "not-installed", "migration-threshold",

@@ -37,7 +37,7 @@ from pengine.explain.ban_reasons import (
 from pengine.explain.explanation_types import ActionView, Explanation, NodeScore, PartView, Reason
 from pengine.working_set.action_creation import first_action
 from pengine.working_set.cluster_model import Cluster, Node, Resource
-from pengine.working_set.score_ledger import Contribution
+from pengine.working_set.score_change_log import Contribution
 
 
 class NothingToExplain(Exception):

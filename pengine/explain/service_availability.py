@@ -13,13 +13,13 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from cib.values.attribute_names import LEFT_RUNNING, base_name
-from cib.values.other_cluster_manager import OTHER_MANAGER
+from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import INFINITY, leading_integer, score_or
 from pengine.constants import BUNDLE, CLONE, IN_GRAPH, PRIMITIVE, PROMOTED, PSEUDO, STOPPED, UNPROMOTED
 from pengine.document.cluster_state import HistoryEntry
 from pengine.document.constraints import ColocationDefinition
+from pengine.explain.availability_types import Service, ServicePart, failure_description
 from pengine.explain.ban_reasons import is_blocked_multiply_active, tickets_of
-from pengine.explain.service_types import Service, ServicePart, failure_description
 from pengine.graph import Graph
 from pengine.status.operation_result import DONE, PENDING, is_masked_probe_failure
 from pengine.status.resource_state import is_multiply_active

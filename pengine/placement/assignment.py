@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
 from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED
-from pengine.placement.assigner import Assigner
+from pengine.placement.assignment_interface import Assigner
 from pengine.placement.bundle_promotion import last_host, postpone_relocated_replicas
 from pengine.placement.clone_instances import distribute_instances, sort_by_number, sort_instances
 from pengine.placement.colocation_scores import add_dependent_preferences
@@ -12,13 +12,13 @@ from pengine.placement.colocations import add_colocation, this_with_colocations,
 from pengine.placement.node_ranking import find_guests, find_usable_nodes
 from pengine.placement.primitive_assignment import assign_primitive, snapshot_scores_recursively
 from pengine.placement.promotion import add_promotion_scores, choose_promoted, make_unpromoted
-from pengine.placement.unassignment import assign_nowhere
+from pengine.placement.undo_assignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
 from pengine.status.failcounts import reaches_threshold
 from pengine.working_set.cluster_model import BundleReplica, Cluster, Node, Resource
 from pengine.working_set.constraint_types import Colocation
-from pengine.working_set.partial_clones import PartialClone
-from pengine.working_set.score_ledger import set_score
+from pengine.working_set.partial_clone_scheduling import PartialClone
+from pengine.working_set.score_change_log import set_score
 from pengine.working_set.simulation_output import ORIGINAL, REMAINING, FreeCapacity, record_output
 from pengine.working_set.skipped_resources import AssignmentKey, SkippedResources
 

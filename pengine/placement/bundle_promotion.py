@@ -8,7 +8,7 @@ it. These rules apply only with `ClusterState.as_run`.
 from __future__ import annotations
 
 from pengine.constants import PROMOTED
-from pengine.placement.unassignment import postpone
+from pengine.placement.undo_assignment import postpone
 from pengine.working_set.cluster_model import BundleReplica, Cluster, Node, Resource
 
 

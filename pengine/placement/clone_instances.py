@@ -5,20 +5,20 @@ An instance stays on its current node unless another node scores higher. The rem
 
 from __future__ import annotations
 
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from pengine.constants import ABSENT
 from pengine.merge_sort import merge_sort
-from pengine.placement.assigner import Assigner
+from pengine.placement.assignment_interface import Assigner
 from pengine.placement.bundle_promotion import last_host
 from pengine.placement.colocation_scores import (
     add_matching_scores,
     score_factor,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.unassignment import unassign
+from pengine.placement.undo_assignment import unassign
 from pengine.status.resource_state import current_node
 from pengine.working_set.cluster_model import Cluster, Node, Resource, Table
-from pengine.working_set.score_ledger import ban_everywhere, ban_from, record_rollback
+from pengine.working_set.score_change_log import ban_everywhere, ban_from, record_rollback
 
 
 def instance_number(resource: Resource) -> int:

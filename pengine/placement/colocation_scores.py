@@ -26,10 +26,10 @@ from pengine.placement.node_ranking import (
     single_node,
     sorted_nodes,
 )
-from pengine.placement.unassignment import assign_nowhere
+from pengine.placement.undo_assignment import assign_nowhere
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_types import Colocation
-from pengine.working_set.score_ledger import record_missing_instance, replace_scores
+from pengine.working_set.score_change_log import record_missing_instance, replace_scores
 
 _FLOAT = struct.Struct("f")
 _POISON = -100 * INFINITY

@@ -9,7 +9,7 @@ from cib.values.regex_matcher import posix_pattern
 from cib.values.regex_parser import PatternError
 from cib.values.rules import Condition, NodeCondition, Rule, RuleContext, expand_submatches, passes
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from pengine.constants import (
     ABSENT,
     BUNDLE,
@@ -31,7 +31,7 @@ from pengine.working_set.constraint_targets import expand_tags, find_constrained
 from pengine.working_set.constraint_types import Location
 from pengine.working_set.nodes import health_colours
 from pengine.working_set.resources import parameters_on, parse_role
-from pengine.working_set.score_ledger import add_on_node, ban, contribute, set_score
+from pengine.working_set.score_change_log import add_on_node, ban, contribute, set_score
 
 _DISCOVERY = {"always": PROBE_ALWAYS, "never": PROBE_NEVER, "exclusive": PROBE_EXCLUSIVE}
 _HOST_IDENTITY = ("#uname", "#id", "#is_dc", "#site-name")

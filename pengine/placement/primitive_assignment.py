@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
 from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED, STARTED, STOPPED
-from pengine.placement.assigner import Assigner
+from pengine.placement.assignment_interface import Assigner
 from pengine.placement.colocation_scores import (
     add_dependent_preferences,
     any_available,
@@ -15,13 +15,13 @@ from pengine.placement.colocation_scores import (
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.node_ranking import best_nodes, find_usable_nodes
-from pengine.placement.remote_evacuation import evacuating_member
-from pengine.placement.unassignment import cancel_start, unassign
+from pengine.placement.remote_node_evacuation import evacuating_member
+from pengine.placement.undo_assignment import cancel_start, unassign
 from pengine.placement.utilization import ban_insufficient_nodes
 from pengine.status.resource_state import current_node
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_types import Colocation
-from pengine.working_set.score_ledger import ban_everywhere, replace_scores
+from pengine.working_set.score_change_log import ban_everywhere, replace_scores
 from pengine.working_set.score_snapshots import ScoreRow
 from pengine.working_set.simulation_output import CapacityUse, record_output
 

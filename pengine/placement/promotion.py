@@ -19,9 +19,9 @@ from pengine.placement.colocation_scores import (
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.locations import replica_score
 from pengine.placement.node_ranking import current_nodes, role_of, single_node
+from pengine.working_set.clone_instance_index import MemberPlaces
 from pengine.working_set.cluster_model import Cluster, Node, Resource
-from pengine.working_set.instance_index import MemberPlaces
-from pengine.working_set.score_ledger import ban_everywhere, contribute, replace_scores
+from pengine.working_set.score_change_log import ban_everywhere, contribute, replace_scores
 from pengine.working_set.score_snapshots import PROMOTION as PROMOTION_ROW
 from pengine.working_set.score_snapshots import ScoreRow
 

@@ -12,7 +12,7 @@ from pengine.working_set.cluster_model import Cluster, Resource
 from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_of
 from pengine.working_set.constraint_types import TicketConstraint
 from pengine.working_set.resources import parse_role
-from pengine.working_set.score_ledger import ban_everywhere
+from pengine.working_set.score_change_log import ban_everywhere
 
 _POLICIES = frozenset({"fence", "freeze", "demote", "stop"})
 

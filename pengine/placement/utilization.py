@@ -18,7 +18,7 @@ from pengine.placement.colocations import this_with_colocations, with_this_coloc
 from pengine.placement.node_ranking import compare_capacities, sort_nodes
 from pengine.status.resource_state import current_node
 from pengine.working_set.cluster_model import Cluster, Node, Resource
-from pengine.working_set.score_ledger import ban
+from pengine.working_set.score_change_log import ban
 from pengine.working_set.skipped_resources import AssignmentKey, RankingScores
 
 

@@ -13,7 +13,7 @@ from pengine.status.status_reader import read_status
 from pengine.working_set.bundles import build_bundle
 from pengine.working_set.cluster_model import Cluster
 from pengine.working_set.nodes import build_nodes
-from pengine.working_set.partial_clones import PartialClone
+from pengine.working_set.partial_clone_scheduling import PartialClone
 from pengine.working_set.resources import build_resources
 
 

@@ -9,7 +9,7 @@ from pengine.document.nvset_evaluation import merge_missing
 from pengine.status.resource_state import current_node
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_types import OperationDigests
-from pengine.working_set.history_matching import is_same_agent
+from pengine.working_set.history_to_resource import is_same_agent
 from pengine.working_set.operation_settings import find_operation, operation_meta
 from pengine.working_set.resources import evaluate_for, parameters_differ, parameters_on
 from pengine.working_set.simulation_output import Notice, record_output

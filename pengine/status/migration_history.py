@@ -21,7 +21,7 @@ from collections.abc import Sequence
 from ipc.status_notices import state_topic
 from pengine.constants import STARTED, STOPPED
 from pengine.document.cluster_state import HistoryEntry
-from pengine.status.history_order import compare_entries, compare_transitions, is_self_initiated, sort_entries
+from pengine.status.operation_history_order import compare_entries, compare_transitions, is_self_initiated, sort_entries
 from pengine.status.resource_state import add_running, fence_if_offline
 from pengine.working_set.action_creation import can_fence, fence_node
 from pengine.working_set.cluster_model import Cluster, Node, Resource

@@ -5,19 +5,19 @@ Source: Pacemaker Explained, "How the history is interpreted" (rc codes).
 
 from __future__ import annotations
 
-from cib.catalogue.supported_classes import why_not_run
+from cib.catalogue.supported_resource_classes import why_not_run
 from pengine.constants import GROUP, IGNORE, PRIMITIVE, STARTED, STOPPED, UNKNOWN
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 from pengine.status.digest_check import runs_as_configured
-from pengine.status.erased_histories import is_erased, with_assumed_result
+from pengine.status.erased_operation_history import is_erased, with_assumed_result
 from pengine.status.failcounts import expected_rc
-from pengine.status.history_order import active_range, sort_entries
 from pengine.status.migration_history import read_announcement
+from pengine.status.operation_history_order import active_range, sort_entries
 from pengine.status.operation_result import RC_OK, OperationReader
 from pengine.status.resource_state import apply_history
 from pengine.working_set.action_creation import operation_key, request, request_task
 from pengine.working_set.cluster_model import Cluster, Node, Resource
-from pengine.working_set.history_matching import find_history_owner, is_same_agent, removed_resource
+from pengine.working_set.history_to_resource import find_history_owner, is_same_agent, removed_resource
 
 
 def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory) -> None:

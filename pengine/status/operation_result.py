@@ -35,7 +35,7 @@ from pengine.working_set.action_creation import can_fence, fence_action, order_a
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_types import FailedOperation
 from pengine.working_set.operation_settings import find_operation, on_fail, operation_meta, role_after_failure
-from pengine.working_set.score_ledger import ban, ban_everywhere, fresh_banned_table
+from pengine.working_set.score_change_log import ban, ban_everywhere, fresh_banned_table
 
 # Execution statuses, reported by the executor
 PENDING, DONE, CANCELLED, TIMED_OUT, NOT_SUPPORTED, ERROR = -1, 0, 1, 2, 3, 4

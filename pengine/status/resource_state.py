@@ -28,7 +28,7 @@ from pengine.constants import (
 from pengine.working_set.action_creation import fence_node, request_task
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.fencing_reasons import resource_failure_reason
-from pengine.working_set.score_ledger import add_on_node, ban, fresh_banned_table
+from pengine.working_set.score_change_log import add_on_node, ban, fresh_banned_table
 
 
 def current_node(resource: Resource) -> Node | None:

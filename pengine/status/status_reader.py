@@ -13,7 +13,7 @@ from pengine.status.node_states import read_node_state, read_remote_attributes, 
 from pengine.status.operation_history import read_resource_history
 from pengine.working_set.action_creation import fence_node, request_task
 from pengine.working_set.cluster_model import Cluster, Node, Resource
-from pengine.working_set.history_matching import link_removed_launched
+from pengine.working_set.history_to_resource import link_removed_launched
 from pengine.working_set.nodes import find_node
 
 

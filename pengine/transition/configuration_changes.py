@@ -17,13 +17,13 @@ from pengine.status.digest_check import (
     only_secrets_changed,
 )
 from pengine.status.failcounts import clear_failcount, failcount
-from pengine.status.history_order import active_range
+from pengine.status.operation_history_order import active_range
 from pengine.transition.history_cleanup import schedule_cleanup
 from pengine.transition.recurring_operations import cancel_action
 from pengine.transition.unfencing import trigger_unfencing
 from pengine.working_set.action_creation import operation_key, request, request_ordering, request_task, set_reason
 from pengine.working_set.cluster_model import Cluster, Node, Resource
-from pengine.working_set.history_matching import is_same_agent
+from pengine.working_set.history_to_resource import is_same_agent
 from pengine.working_set.operation_settings import find_operation
 
 _CHECKED_ONCE = frozenset({"monitor", "start", "promote", "migrate_from"})

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from pengine.constants import CLONE, GROUP, OPTIONAL, PRIMITIVE, PSEUDO, RUNNABLE
 from pengine.working_set.action_creation import newest_action, split_key
+from pengine.working_set.clone_instance_index import InstanceActions
 from pengine.working_set.cluster_model import Action, Node, Resource
-from pengine.working_set.instance_index import InstanceActions
 
 BEGUN_BY = {
     "running": "start",

@@ -26,8 +26,8 @@ from pengine.constants import (
 )
 from pengine.placement.colocations import with_this_colocations
 from pengine.placement.node_ranking import assigned_nodes, role_of
+from pengine.transition.action_flag_propagation import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
 from pengine.transition.effective_action_flags import COMPLETED_BY, flags_for_ordering
-from pengine.transition.flag_propagation import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
 from pengine.transition.graph_builder import belongs_in_graph, is_input
 from pengine.transition.live_migration import drop_fallback_stops
 from pengine.transition.probe_orderings import order_probes

@@ -8,7 +8,7 @@ finds a running instance aborts the transition.
 from __future__ import annotations
 
 from pengine.constants import ORDERED, PRIMITIVE
-from pengine.status.erased_histories import awaiting_probes
+from pengine.status.erased_operation_history import awaiting_probes
 from pengine.transition.removed_resource_orderings import is_due, prerequisites
 from pengine.working_set.action_creation import order_actions
 from pengine.working_set.cluster_model import Action, Cluster, Node, Resource

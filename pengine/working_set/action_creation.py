@@ -8,7 +8,7 @@ from __future__ import annotations
 from bisect import insort
 
 from ipc.status_notices import state_topic
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from pengine.constants import (
     IF_FIRST_UNMIGRATABLE,
     NEEDS_FENCING,

@@ -9,7 +9,7 @@ import ipaddress
 
 from cib.values.scalars import MINUS_INFINITY
 from ipc.bundle_mounts import CONTAINER_INIT, mount_options
-from ipc.text.integers import is_number
+from ipc.text.integer_parsing import is_number
 from pengine.constants import ABSENT, PROBE_EXCLUSIVE, PROBE_NEVER, STOPPED
 from pengine.document.cluster_state import (
     EMPTY_BLOCK,
@@ -25,7 +25,7 @@ from pengine.limits import INSTANCES_MAX, check_instances
 from pengine.working_set.cluster_model import BundleReplica, Cluster, Node, Resource
 from pengine.working_set.nodes import add_node
 from pengine.working_set.resources import add_instance, build_resource, connection_operation
-from pengine.working_set.score_ledger import ban_everywhere, set_score
+from pengine.working_set.score_change_log import ban_everywhere, set_score
 
 _REMOTE_PORT = "3121"
 _AUTHKEY = "/etc/pacemaker/authkey"

@@ -38,9 +38,9 @@ from pengine.working_set.constraint_types import (
     TicketConstraint,
 )
 from pengine.working_set.node_attribute_values import NodeValues
-from pengine.working_set.partial_clones import PartialClone
+from pengine.working_set.partial_clone_scheduling import PartialClone
 from pengine.working_set.resource_fields import Assignment, CurrentState, ScheduledWork, Settings
-from pengine.working_set.score_ledger import Ledger
+from pengine.working_set.score_change_log import Ledger
 from pengine.working_set.score_snapshots import ScoreRow
 from pengine.working_set.score_table import Table
 from pengine.working_set.simulation_output import PrintedText

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from pengine.constants import NEEDS_QUORUM, STOP_START, STOPPED, UNKNOWN
 from pengine.working_set.action_types import Action, ChangeCount
+from pengine.working_set.clone_instance_index import InstanceActions, MemberPlaces
 from pengine.working_set.constraint_types import Notification
-from pengine.working_set.instance_index import InstanceActions, MemberPlaces
 from pengine.working_set.score_table import empty_table
 
 if TYPE_CHECKING:

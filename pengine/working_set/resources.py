@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.catalogue.supported_classes import not_run_message
+from cib.catalogue.supported_resource_classes import not_run_message
 from cib.values.rules import RuleContext
 from cib.values.scalars import (
     INFINITY,
@@ -51,8 +51,8 @@ from pengine.document.nvset_evaluation import evaluate, merge_missing
 from pengine.limits import check_instances
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.nodes import utilization_of
-from pengine.working_set.partial_clones import PartialClone
-from pengine.working_set.score_ledger import ban_everywhere
+from pengine.working_set.partial_clone_scheduling import PartialClone
+from pengine.working_set.score_change_log import ban_everywhere
 
 _KINDS = {"primitive": PRIMITIVE, "group": GROUP, "clone": CLONE, "bundle": BUNDLE}
 _MULTIPLE_ACTIVE = {

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from cib.replication import history
+from cib.replication import version_history
 from cib.replication.events import Persist
 from cib.schema import validate
 from cib.store import Store
@@ -168,7 +168,7 @@ def test_a_node_starts_from_the_last_good_version_beside_a_damaged_edit(
     good = Store.open(tmp_path, validate)
     written = good.document.copy()
     written.root.set("epoch", "2")
-    point = history.extend(good.point, written.version, written.configuration_digest(), ())
+    point = version_history.extend(good.point, written.version, written.configuration_digest(), ())
     good.perform(Persist(1, written.to_disk_bytes(), point))
     path.write_bytes(content)
 

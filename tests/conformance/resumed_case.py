@@ -15,18 +15,17 @@ from lxml import etree
 
 from cib.document import Document
 from cib.requests import Request
-from cib.upgrade.in_memory import upgrade_with_status
+from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from cib.values.attribute_names import base_name
 from cib.values.parameter_digests import WITH_REMOTE_NODES
 from crmd.events import ScheduleFailed
 from crmd.messages import ApplyCib, CibApplied
 from crmd.peer_messages import Order
-from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.graph_actions import meta
+from crmd.recorded.remote_connection_results import CONNECTION
+from crmd.recorded.transition_actions import meta
 from heartbeat.messages import Quorum
 from ipc.timers import TimerFired
-from lab.simulator.policy import SchedulerProcess
-from lab.simulator.replacing import replaced
+from lab.simulator.nodes.scheduler import SchedulerProcess
 from lrmd.messages import Operation, OrderStamp, outer_name
 from pengine.constants import PROMOTED
 from pengine.document.cluster_state import ClusterState
@@ -37,6 +36,7 @@ from pengine.unpack import unpack
 from pengine.working_set import bundles
 from pengine.working_set.cluster_model import Node, Resource
 from tests.conformance.staged_case import StagedCase, configure_what_agents_said, primitives, with_one_device
+from tests.simulation.patching import replaced
 
 NO_DATE = 1_800_000_000
 CHANGES = ("start", "stop", "promote", "demote", "migrate_to", "migrate_from")

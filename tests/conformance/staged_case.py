@@ -11,11 +11,11 @@ from lxml import etree
 
 from cib.configuration import remote_nodes
 from cib.document import Document
-from cib.upgrade.in_memory import upgrade_with_status
+from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from cib.values.attribute_names import base_name
-from lab.simulator.agents import AgentFault
-from lab.simulator.machine import SimulatedMachine
-from lab.simulator.stage import Stage
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.machine import SimulatedMachine
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import Operation, inner_name
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.scheduler import Outcome, schedule

@@ -15,7 +15,7 @@ import pytest
 
 from cib.configuration import node_id
 from cib.requests import Request
-from cib.typed.status_view import remote_state
+from cib.typed_views.status_view import remote_state
 from crmd.messages import ApplyCib
 from pengine.scheduler import Outcome
 from tests.conformance.staged_case import LIMIT_MS, POWER, StagedCase, configuration, placed, primitives

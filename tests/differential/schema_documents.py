@@ -10,8 +10,9 @@ import copy
 from random import Random
 
 from cib.tree.xml import Element, name_of, new_element
-from cib.validation.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
-from cib.validation.patterns import (
+from cib.validation.id_integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
+from cib.validation.relax_ng import cib_grammar
+from cib.validation.relax_ng_patterns import (
     NOT_ALLOWED,
     AttributePattern,
     ChoicePattern,
@@ -23,7 +24,6 @@ from cib.validation.patterns import (
     Pattern,
     Value,
 )
-from cib.validation.relax_ng import cib_grammar
 
 _DEEPEST = 12
 _REPEATED = (0, 1, 1, 2)

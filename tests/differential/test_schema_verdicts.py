@@ -16,7 +16,7 @@ from cib.document import Document
 from cib.schema import validate
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import Element, parse_cib, serialise
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from tests.differential.schema_documents import has_deep_rules, mutant, valid_document
 from tests.seeds import FULL, first_seed
 

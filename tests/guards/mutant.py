@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from lab.mutation import mutate_on_import
+from tests.mutation_import import mutate_on_import
 
 DETECTED = 10
 """Differs from the exit codes of pytest and of an uncaught exception."""

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.mutation import mutated_code
 from tests.guards.mutant import DETECTED
+from tests.mutation_import import mutated_code
 from tests.run import ROOT
 
 SIMULATED = tomllib.loads((ROOT / "tests/simulation/mutations.toml").read_text())

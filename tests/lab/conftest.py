@@ -14,7 +14,7 @@ from lab.namespaces import corosync
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import HANGS_S
-from lab.observer import StatusRecorder, StatusSample
+from lab.status_recorder import StatusRecorder, StatusSample
 from tests.lab import released
 from tests.lab.kept_inputs import KeptInputs
 from tests.results import NO_RETRY

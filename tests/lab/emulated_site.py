@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from lab.emulated.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine, Hub
-from lab.emulated.power import PowerStrip
-from lab.emulated.system import provide, unavailable
 from lab.namespaces.lab import PREFIX
 from lab.namespaces.node import LabError
 from lab.namespaces.systemd_node import SystemdNode
 from tests.lab import debian_site
+from tests.lab.qemu.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine, Hub
+from tests.lab.qemu.power import PowerStrip
+from tests.lab.qemu.system import provide, unavailable
 from tests.manual import Block
 from tests.run import ROOT
 

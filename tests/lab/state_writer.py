@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from cib.replication.events import Persist, Persisted
-from cib.replication.history import extend
+from cib.replication.version_history import extend
 from cib.store import Store
 from heartbeat.daemon.state_file import write_state
 from heartbeat.events import DurableState

@@ -13,7 +13,7 @@ import pytest
 from lab.namespaces.chaos import Chaos
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S, LabError
-from lab.namespaces.settled import NotSettled, RecoveryChecker
+from lab.namespaces.recovery_checks import NotSettled, RecoveryChecker
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.seeds import first_seed
 

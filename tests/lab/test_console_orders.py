@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.observer import StatusSample
 from lab.probe import boottime_ms
+from lab.status_recorder import StatusSample
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.unit.console.living import house
 from tests.unit.console.test_emergencies import Person
@@ -75,7 +75,7 @@ def test_a_node_is_patched_fenced_and_confirmed_as_off(make_cluster: ClusterMake
     asyncio.run(night())
 
 
-@pytest.mark.long(seconds=25, watches=("console/actions/", "manage/actions/change_outcome.py"))
+@pytest.mark.long(seconds=25, watches=("console/actions/", "manage/actions/change_result_summary.py"))
 def test_a_job_reports_a_failed_stop_and_its_fencing(make_cluster: ClusterMaker, tmp_path: Path) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab

@@ -256,7 +256,7 @@ def test_messages_rejected_by_a_full_corosync_queue_are_resent_in_order(make):
 
 
 @pytest.mark.long(
-    seconds=15, watches=(*SHELL, "heartbeat/network/stack_mismatch.py", "heartbeat/daemon/base_daemon.py")
+    seconds=15, watches=(*SHELL, "heartbeat/network/stack_mismatch_detection.py", "heartbeat/daemon/base_daemon.py")
 )
 @pytest.mark.parametrize(("engine", "other"), [("corosync", "heartbeat"), ("heartbeat", "corosync")])
 def test_joining_node_with_a_different_stack_is_reported_and_stops(make_cluster, engine, other):

@@ -9,7 +9,7 @@ import pytest
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.systemd_node import SystemdNode, unavailable
-from lab.soak.site import binaries
+from lab.soak.cluster import binaries
 from tests.lab.conftest import KEYS, ha_cf
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]

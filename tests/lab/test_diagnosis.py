@@ -18,7 +18,7 @@ from tests.lab.test_night_on_debian import DATA, DATABASE, DISK, SETTINGS
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=60, watches=("host/health/", "lrmd/error_lines.py", "lrmd/service_log.py")),
+    pytest.mark.long(seconds=60, watches=("host/health/", "lrmd/agent_error_output.py", "lrmd/failed_service_logs.py")),
 ]
 
 PROXY = "primitive proxy systemd:haproxy op monitor interval=2s\n"

@@ -15,7 +15,7 @@ from tests.lab.diagnosis import NO_FIREWALL, assert_identified, firewall
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=60, watches=("host/health/", "lrmd/error_lines.py", "lrmd/service_log.py")),
+    pytest.mark.long(seconds=60, watches=("host/health/", "lrmd/agent_error_output.py", "lrmd/failed_service_logs.py")),
 ]
 
 HA_CF = "auto_failback on\nkeepalive 1\ndeadtime 15\ninitdead 60\nbcast eth0\nnode node1 node2\n"

@@ -127,7 +127,7 @@ def test_full_log_disk_does_not_affect_the_cluster(make_cluster: ClusterMaker) -
     cluster.lab.wait_for("the log goes on", lambda: node.run(log, check=False).stdout.strip() not in ("", "0"))
 
 
-@pytest.mark.long(seconds=26, watches=("crmd/dc/cib_choice.py",))
+@pytest.mark.long(seconds=26, watches=("crmd/dc/newest_cib_selection.py",))
 def test_newer_cib_wins_even_if_the_outdated_node_starts_first(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab["node1"].stop()

@@ -11,11 +11,11 @@ import pytest
 
 from cib.store import Store
 from heartbeat.daemon.state_file import read_state
-from lab.emulated.machine import NO_SYSTEMD, EmulatedMachine, Hub
-from lab.emulated.system import provide, unavailable
-from lab.emulated.tearing import SECTOR, after_cuts, between_flushes
 from lab.namespaces.lab import PREFIX
 from lab.namespaces.node import LabError
+from tests.lab.qemu.machine import NO_SYSTEMD, EmulatedMachine, Hub
+from tests.lab.qemu.system import provide, unavailable
+from tests.lab.qemu.tearing import SECTOR, after_cuts, between_flushes
 from tests.lab.state_writer import ENOUGH, description
 from tests.run import ROOT
 

@@ -6,7 +6,7 @@ import pytest
 
 from lab.namespaces.journal import read, starts
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.settled import LOG
+from lab.namespaces.recovery_checks import LOG
 from lab.probe import boottime_ms
 from tests.lab.conftest import KEYS, RESOURCES, TestCluster, cib, ha_cf
 
@@ -32,7 +32,7 @@ def patient():
 
 
 @pytest.mark.long(
-    seconds=20, watches=("lrmd/resource_registry.py", "crmd/dc/node_states.py", "crmd/member/follower.py")
+    seconds=20, watches=("lrmd/resource_registry.py", "crmd/dc/node_states.py", "crmd/member/dc_follower.py")
 )
 def test_rejoining_node_detects_a_manually_mounted_disk_and_added_address(patient):
     lab = patient.lab
@@ -73,7 +73,7 @@ def test_rejoining_node_detects_a_manually_mounted_disk_and_added_address(patien
 
 @pytest.mark.long(
     seconds=50,
-    watches=("heartbeat/supervision/", "ipc/pause_aware_timeout.py", "lrmd/running_agents.py", "crmd/dc_term.py"),
+    watches=("heartbeat/supervision/", "ipc/pause_aware_timeout.py", "lrmd/agent_timeouts.py", "crmd/dc_term.py"),
 )
 def test_pause_shorter_than_deadtime_restarts_nothing(patient):
     lab = patient.lab

@@ -13,7 +13,7 @@ from tests.lab.test_corosync_pair import paired
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long(seconds=90, watches=("manage/drill/quorum.py", "manage/drill/evidence.py")),
+    pytest.mark.long(seconds=90, watches=("manage/drill/quorum.py", "manage/drill/forecast_inputs.py")),
 ]
 
 SERVICES = {"service": "two", "three": "three", "four": "four"}

@@ -6,14 +6,19 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.remote_nodes import add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.test_bundles import wait_for_roles
 from tests.lab.test_drill_comes_true import AGENTS, OCF
 from tests.lab.test_real_drill import begin, crm
 
-WATCHED = ("manage/replication", "manage/drill/live", "manage/actions/node_inspection.py", "crmd/daemon/inspector.py")
+WATCHED = (
+    "manage/replication",
+    "manage/drill/live",
+    "manage/actions/node_inspection.py",
+    "crmd/daemon/health_inspection_runner.py",
+)
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=150, watches=WATCHED)]
 
 PROGRAMS = ("/bin/bash", "/usr/bin/redis-server", "/usr/bin/redis-cli", "/usr/bin/getent")
@@ -37,7 +42,7 @@ location inside service 1000: guest1
 location vm-home vm 100: node1
 """
 INSPECT_GUEST = """from manage.actions.node_inspection import inspect_node
-from manage.backend import LiveBackend
+from manage.cib_backend import LiveBackend
 print(inspect_node(LiveBackend().parsed(), "guest1", "replication", b'{"socket": "/none", "config": "/none"}').out)"""
 
 

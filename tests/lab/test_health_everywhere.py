@@ -53,7 +53,9 @@ class Administrator:
         return {each["code"] for each in json.loads(self.get("/api/v1/health", node) or "{}").get("findings", ())}
 
 
-@pytest.mark.long(seconds=150, watches=("host/health/", "crmd/daemon/health_monitor.py", "manage/status/node_findings"))
+@pytest.mark.long(
+    seconds=150, watches=("host/health/", "crmd/daemon/health_monitor.py", "manage/status/node_health_checks")
+)
 def test_all_interfaces_agree_and_the_advice_resolves_each_finding() -> None:
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")

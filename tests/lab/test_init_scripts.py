@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.machine import Machine, wait_for
 from lab.namespaces.systemd_node import unavailable
+from lab.single_node import Machine, wait_for
 from tests.lab.test_debian_services import ANSWERS, DATABASE, PREPARATION, UNITS
 
 LACKING = [

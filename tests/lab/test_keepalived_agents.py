@@ -11,7 +11,9 @@ from tests.lab.agent_room import Result, Room, room
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long(seconds=15, watches=("ocf/track.py", "ocf/routing.py", "ocf/vmac.py", "ocf/lib/mac_probe.py")),
+    pytest.mark.long(
+        seconds=15, watches=("ocf/track.py", "ocf/routing.py", "ocf/vmac.py", "ocf/lib/virtual_mac_probe.py")
+    ),
 ]
 VMAC = {"nic": "eth0", "name": "vrrp.7", "mac": "00:00:5e:00:01:07"}
 

@@ -5,7 +5,7 @@ import pytest
 from lab.namespaces.journal import read
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.remote_nodes import add_machine
 from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import KEYS, ha_cf
 from tests.run import ROOT

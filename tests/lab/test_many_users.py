@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from crmd.serving.quotas import CONNECTIONS_MAX
+from crmd.serving.client_quotas import CONNECTIONS_MAX
 from lab.namespaces.node import Node
 from tests.lab.conftest import ClusterMaker
 from tests.lab.test_remote_clients import said

@@ -195,7 +195,9 @@ def night() -> Iterator[Night]:
                 stream.write("\n".join([*found.printed, ""]))
 
 
-@pytest.mark.long(seconds=80, watches=("manage/status/health.py", "manage/status/finding", "tests/lab/night.txt"))
+@pytest.mark.long(
+    seconds=80, watches=("manage/status/health.py", "manage/status/health_finding", "tests/lab/night.txt")
+)
 def test_health_and_its_suggested_commands_identify_each_fault(night: Night) -> None:
     lab, look, fault = night.lab, night.look, night.fault
     first, second = lab["node1"], lab["node2"]

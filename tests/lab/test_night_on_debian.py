@@ -11,7 +11,9 @@ from tests.lab.debian_site import Site, cluster
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=240, watches=("host/health/node_inspection.py", "manage/status/finding", "lrmd/systemd/")),
+    pytest.mark.long(
+        seconds=240, watches=("host/health/node_inspection.py", "manage/status/health_finding", "lrmd/systemd/")
+    ),
 ]
 
 DISK, DATA, SETTINGS = "/dev/sdb1", "/var/lib/postgresql/15/main", "/etc/postgresql/15/main"

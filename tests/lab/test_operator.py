@@ -34,7 +34,7 @@ def test_all_nodes_can_be_stopped_at_the_same_moment_and_started_again(make_clus
     assert cluster.lab.fencings == []
 
 
-@pytest.mark.long(seconds=17, watches=("crmd/notices.py",))
+@pytest.mark.long(seconds=17, watches=("crmd/status_warnings.py",))
 def test_lone_node_reports_its_stack_and_dc(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     node = cluster.lab["node1"]

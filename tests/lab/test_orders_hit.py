@@ -16,7 +16,7 @@ from tests.lab.test_remote_clients import said
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.long(
-        seconds=30, watches=("manage/actions/restarting.py", "crmsh/levels/dry_run.py", "crmsh/invocation/")
+        seconds=30, watches=("manage/actions/resource_restart.py", "crmsh/levels/dry_run.py", "crmsh/invocation/")
     ),
 ]
 

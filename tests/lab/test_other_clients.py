@@ -17,7 +17,7 @@ from crmsh.tools import crm_mon
 from heartbeat.messages import Engine
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import Node
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.forked_client import ForkedClient, forked_client
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.machine import Machine, wait_for
 from lab.namespaces.systemd_node import unavailable
+from lab.single_node import Machine, wait_for
 from tests.lab import debian_package
 from tests.lab.installed_documentation import assert_documentation_is_installed
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.soak.site import binaries, lacking
+from lab.soak.cluster import binaries, lacking
 from tests.lab.conftest import KEYS, ha_cf
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1500)]
@@ -113,7 +113,9 @@ def site() -> Iterator[Site]:
         yield site
 
 
-@pytest.mark.long(seconds=70, watches=("crmd/dc/private_attribute_updates.py", "crmsh/tools/resource_values.py"))
+@pytest.mark.long(
+    seconds=70, watches=("crmd/dc/private_attribute_updates.py", "crmsh/tools/crm_resource_parameters.py")
+)
 def test_postgresql_replicates_fails_over_and_fails_back(site: Site) -> None:
     lab = site.lab
     assert site.wait_replicating(*NAMES) == "node1"

@@ -18,7 +18,7 @@ WHERE = """<rsc_location id="connected" rsc="web"><rule id="connected-r" score="
 <expression id="connected-z" attribute="pingd" operation="lte" value="0" type="number"/></rule></rsc_location>"""
 
 
-@pytest.mark.long(seconds=18, watches=("crmd/dc/dampening.py",))
+@pytest.mark.long(seconds=18, watches=("crmd/dc/attribute_dampening.py",))
 def test_a_service_moves_to_the_node_that_still_reaches_the_router(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     for name in cluster.names:

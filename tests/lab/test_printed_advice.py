@@ -28,7 +28,7 @@ def two_nodes(engine):
         yield Administrator(lab)
 
 
-@pytest.mark.long(seconds=30, watches=("host/health/", "manage/status/node_findings.py"))
+@pytest.mark.long(seconds=30, watches=("host/health/", "manage/status/node_health_checks.py"))
 def test_advice_for_standby_after_a_failure_and_for_the_mtu():
     with two_nodes("heartbeat") as admin:
         admin.run("crm -w configure primitive job Dummy state=/run/job op monitor interval=2s on-fail=standby")

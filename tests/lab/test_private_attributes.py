@@ -147,7 +147,7 @@ def test_private_attributes_are_in_the_cib_only_while_a_released_member_is_onlin
         assert nodes.do("node1", "attrd_updater -n lsn -Q -q") == "3"
 
 
-@pytest.mark.long(seconds=25, watches=("cib/typed/transient_node_attributes.py", "crmd/dc/node_states.py"))
+@pytest.mark.long(seconds=25, watches=("cib/typed_views/transient_node_attributes.py", "crmd/dc/node_states.py"))
 @pytest.mark.skipif(not DEBIANS_CRM.exists(), reason="needs Debian's crmsh")
 def test_transient_standby_set_by_crmsh_ends_on_restart_or_deletion(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:

@@ -11,7 +11,7 @@ import sys
 
 import pytest
 
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.remote_nodes import add_machine
 from tests import manual
 from tests.lab import debian_site, test_bundles
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
@@ -19,9 +19,9 @@ from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 WATCHED = (
     "docs/user/live-drill.md",
     "manage/drill/live",
-    "crmd/drill_mark.py",
+    "crmd/running_drill_record.py",
     "crmd/dc/abandoned_drills.py",
-    "crmd/daemon/drill_undo.py",
+    "crmd/daemon/drill_rollback.py",
 )
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=60, watches=WATCHED)]
 

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.lab
 NEW, OLD = "node1", "node2"
 
 
-@pytest.mark.long(seconds=40, watches=("crmd/dc/remote/first_use.py", "crmd/recorded/remote_feature_set.py"))
+@pytest.mark.long(seconds=40, watches=("crmd/dc/remote/mixed_version_guard.py", "crmd/recorded/remote_feature_set.py"))
 @pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:7])
 def test_downgraded_member_does_not_start_the_remote_service(commit, tmp_path):
     if reason := available():

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.settled import ALARMS
+from lab.namespaces.recovery_checks import ALARMS
 from tests.lab.conftest import KEYS, cib, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -8,7 +8,7 @@ import pytest
 
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.remote_nodes import add_machine
 from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import TestCluster, ha_cf
 from tests.run import ROOT

@@ -8,7 +8,7 @@ import pytest
 
 from lab.namespaces.lab import CLIENT_ADDRESS
 from lab.soak.client import read_acknowledged
-from lab.soak.site import binaries, lacking
+from lab.soak.cluster import binaries, lacking
 from tests.lab.debian_site import Site, cluster
 from tests.manual import Block, block
 

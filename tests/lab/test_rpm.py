@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from host.install.diversions import OWN_LIST
+from host.install.file_diversions import OWN_LIST
 from tests.lab import debian_package
 from tests.lab.debian_package import PYTHON
 from tests.lab.debian_site import Site, machines

@@ -5,9 +5,9 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces import containers, corosync
+from lab.soak.cluster import ADDRESS, PLACE, Site, lacking
 from lab.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
-from lab.soak.site import ADDRESS, PLACE, Site, lacking
-from lab.soak.soak import Soak
+from lab.soak.runner import Soak
 from tests.seeds import FULL, first_seed
 
 pytestmark = pytest.mark.lab

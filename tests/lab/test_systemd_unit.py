@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.machine import Machine, wait_for
 from lab.namespaces.systemd_node import unavailable
+from lab.single_node import Machine, wait_for
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]
 

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from lab.namespaces.settled import LOG
+from lab.namespaces.recovery_checks import LOG
 from lab.probe import boottime_ms
 from tests.lab.conftest import KEYS, ha_cf
 from tests.manual import block

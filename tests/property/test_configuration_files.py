@@ -8,14 +8,14 @@ from hypothesis import strategies as st
 from cib.configuration import resources
 from cib.operations import apply_requests
 from cib.schema import validate
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmd.classic_import.haresources import parse_haresources
 from crmd.classic_import.primitives import ScriptPlace
 from crmd.classic_import.to_cib import LegacySettings, plan_import, requests
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED
-from ipc.text.config_problems import has_errors, render
+from ipc.text.config_file_errors import has_errors, render
 
 PATH = Path("/etc/ha.d/file")
 WORDS = st.one_of(

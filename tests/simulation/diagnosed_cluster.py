@@ -5,7 +5,7 @@ from typing import NamedTuple
 from heartbeat.messages import ClusterSettings
 from lab.simulator.bundles import scores
 from lab.simulator.scenario import GUEST, connection, launcher, primitive
-from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import outer_name
 from tests.simulation.remote_stage import location
 

@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from ipc.lazy_import import on_demand
-from lab.mutation import mutate_on_import
 from lab.simulator.scenario import COMBINED, LINEARIZABILITY_SEEDS, ON_COROSYNC, SEEDS
+from tests.mutation_import import mutate_on_import
 
 if TYPE_CHECKING:
     from lab.simulator import runner

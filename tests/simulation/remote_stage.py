@@ -2,7 +2,7 @@
 
 from cib.requests import Request
 from crmd.messages import ApplyCib
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 
 

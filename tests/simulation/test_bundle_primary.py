@@ -8,10 +8,10 @@ import pytest
 from cib.requests import Request
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.scenario import primitive
-from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import inner_name
 from manage.actions.move_and_ban import check_move, move
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import active_nodes
 from pengine.scheduler import schedule

@@ -9,7 +9,7 @@ from cib.values.attribute_names import promotion_score_name
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.bundles import scores
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import outer_name
 
 pytestmark = pytest.mark.simulation

@@ -8,8 +8,8 @@ from heartbeat.corosync.messages import Process, RingId, Silent
 from lab.simulator.checks.invariant import InvariantBroken
 from lab.simulator.scenario import MARK
 from lab.simulator.tiebreakers import ARBITER
-from manage.drill.evidence import Evidence
-from manage.drill.forecast import Forecaster
+from manage.drill.failover_forecast import Forecaster
+from manage.drill.forecast_inputs import Evidence
 from manage.drill.quorum import corosync_votes
 from tests.simulation.scripted_ring import ScriptedRing
 from tests.unit.heartbeat.corosync.test_quorum_settings import DEVICE, conf

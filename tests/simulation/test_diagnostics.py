@@ -4,12 +4,12 @@ from functools import partial
 
 import pytest
 
-from console.document_source import FileOrigin
-from console.snapshot import SnapshotCache
-from console.view_models.findings import health
+from console.cib_source import FileOrigin
+from console.cluster_snapshot import SnapshotCache
+from console.view_models.health_findings import health
 from console.view_models.resource_details import resource_details
 from crmd.messages import CleanupResource
-from lab.simulator import agents
+from lab.simulator.nodes import agents
 from lab.simulator.scenario import connection, primitive
 from lrmd.events import AgentExited
 from manage.status.service_status import read_status_with_services
@@ -25,7 +25,7 @@ REPLICATED = ["clone", "cloned group", "bundle without primitive", "container of
 @pytest.fixture(autouse=True)
 def _agents_print_errors(monkeypatch, tmp_path):
     monkeypatch.setattr(agents, "AgentExited", partial(AgentExited, exit_reason=REASON, error_lines=(OUTPUT,)))
-    monkeypatch.setattr("manage.history.source.log_of", lambda _: tmp_path / "ha-log")
+    monkeypatch.setattr("manage.history.log_locations.log_of", lambda _: tmp_path / "ha-log")
     (tmp_path / "ha-log").touch()
 
 

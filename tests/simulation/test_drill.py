@@ -11,10 +11,10 @@ from crmd.messages import FencingChecked
 from heartbeat.config.corosync_conf import parse
 from heartbeat.messages import NO_QUORUM, LinkStatus, Status
 from lab.simulator.scenario import GUEST
-from lab.simulator.stage import Stage
-from manage.drill import text
-from manage.drill.evidence import Evidence
-from manage.drill.forecast import Forecaster
+from lab.simulator.scripted_cluster import Stage
+from manage.drill import forecast_output
+from manage.drill.failover_forecast import Forecaster
+from manage.drill.forecast_inputs import Evidence
 from manage.drill.quorum import Votes, corosync_votes
 from stonith.messages import DeviceAnswer
 from tests.simulation.test_remote_nodes import REMOTES, running
@@ -86,14 +86,14 @@ def test_the_worst_scenario_is_listed_first_with_advice(pair):
     worst, untried, device = Forecaster(pair.copy(), Evidence(), NOW).forecast().losses
     assert (worst.title, worst.level, worst.down) == ("n2", "wrong", ["b"])
     assert [each.command for each in worst.remedies] == ["crm configure delete never"]
-    assert text.cells(untried, NOW)[:5] == ("n1", "risk", "a to n2", "about 0 s", "NEVER")
+    assert forecast_output.cells(untried, NOW)[:5] == ("n1", "risk", "a to n2", "about 0 s", "NEVER")
     assert (device.title, device.level) == ("device fence", "risk")
 
 
 def test_downtime_is_estimated_from_earlier_starts(pair):
     seen = Evidence(starts=(Starts(1, [Timed("a", "n2", "start", NOW - 7200, 3000)]),), deadtime_ms=2000)
     loss = Forecaster(pair.copy(), seen, NOW).predict_node_loss("n1")
-    assert text.cells(loss, NOW)[1:5] == ("well", "a to n2", "about 5 s", "2 h ago, in 3 s")
+    assert forecast_output.cells(loss, NOW)[1:5] == ("well", "a to n2", "about 5 s", "2 h ago, in 3 s")
 
 
 def test_services_stay_down_if_their_node_has_no_fence_device(pair):
@@ -120,7 +120,9 @@ def test_a_link_failure_is_harmless_if_another_link_works(pair, second, level):
 def forecast_of(document, **evidence):
     """By their titles. Whatever is not well has to say why, and what mends it."""
     losses = Forecaster(document.copy(), Evidence(**evidence), NOW).forecast().losses
-    assert [each.title for each in losses if each.level != "well" and not (each.mends and text.reasons(each))] == []
+    assert [
+        each.title for each in losses if each.level != "well" and not (each.mends and forecast_output.reasons(each))
+    ] == []
     return {each.title: each for each in losses}
 
 
@@ -184,7 +186,7 @@ def test_insufficient_capacity_is_reported_with_any_placement_strategy(strategy,
         options=option("placement-strategy", strategy), of_node=lambda name: values("utilization", name, memory=4),
     )  # fmt: skip
     loss = forecast_of(document_of(stage))["n1"]
-    assert (loss.level, reason in text.reasons(loss)[0], "n2" in loss.mends[0]) == (level, True, True)
+    assert (loss.level, reason in forecast_output.reasons(loss)[0], "n2" in loss.mends[0]) == (level, True, True)
 
 
 @pytest.mark.parametrize(
@@ -204,10 +206,10 @@ def test_a_replica_is_assessed_from_its_agents_attributes(score, data, then, rep
     document = document_of(stage)
     document.root.find(".//nvpair[@id='n2-pg-data-status']").set("value", data)
     losses = forecast_of(Document.from_bytes(document.to_bytes()))
-    cells = text.cells(losses["n1"], NOW)
-    assert (cells[2], cells[5], text.describe_outcome(losses["n2"])) == (then, replica, "nothing moves")
+    cells = forecast_output.cells(losses["n1"], NOW)
+    assert (cells[2], cells[5], forecast_output.describe_outcome(losses["n2"])) == (then, replica, "nothing moves")
     assert ("catch up" in losses["n1"].mends[0]) == (replica != "in sync")
-    assert replica or text.reasons(losses["n1"]) == [
+    assert replica or forecast_output.reasons(losses["n1"]) == [
         "db: no remaining instance has a positive promotion score (n2: DISCONNECT)"
     ]
 
@@ -218,7 +220,7 @@ def test_a_clone_stays_available_and_its_new_instance_is_reported():
     loss = forecast_of(document_of(stage))[lost]
     assert (loss.level, loss.fates) == ("well", ())
     assert [(each.service, set(each.after)) for each in loss.going_on] == [("c", set(TRIO) - {lost})]
-    assert other in text.describe_outcome(loss)
+    assert other in forecast_output.describe_outcome(loss)
 
 
 def test_a_dependent_of_an_unplaceable_service_names_that_service():
@@ -259,7 +261,7 @@ def test_network_partition_of_three_nodes(policy, stonith, second, level, then, 
     stage = staged(dummy("a"), rules=prefers("a", "n3"), options=option("no-quorum-policy", policy), stonith=stonith)
     links = hearing(("ucast eth0", ("n2",)), ("ucast6 eth0", ("n3",)), ("bcast eth1", second))
     loss = forecast_of(document_of(stage), messaging=links)["link eth0"]
-    assert (loss.level, text.describe_outcome(loss)[: len(then)], reason in " ".join(loss.remarks)) == (
+    assert (loss.level, forecast_output.describe_outcome(loss)[: len(then)], reason in " ".join(loss.remarks)) == (
         level,
         then,
         True,
@@ -319,7 +321,7 @@ def test_an_unresponsive_arbiter_is_assumed_to_be_down(pair):
 def test_the_quorum_devices_choice_among_three_nodes_is_unpredictable():
     document, links = document_of(staged(dummy("a"))), hearing(("ring0 10.0.0.1", ("n2", "n3")))
     loss = forecast_of(document, messaging=links, arbiter="third", votes=Votes(two_node=False, device=2))["link ring0"]
-    assert (text.describe_outcome(loss), loss.fenced) == ("unpredictable", ())
+    assert (forecast_output.describe_outcome(loss), loss.fenced) == ("unpredictable", ())
 
 
 @pytest.mark.parametrize(("answers", "level"), [(True, "well"), (False, "risk")])

@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from lab.simulator.scenario import GUEST
-from lab.simulator.stage import Stage
-from manage.drill import text
-from manage.drill.evidence import Evidence
-from manage.drill.forecast import Forecaster
+from lab.simulator.scripted_cluster import Stage
+from manage.drill import forecast_output
+from manage.drill.failover_forecast import Forecaster
+from manage.drill.forecast_inputs import Evidence
 from manage.drill.live.client_probes import plan_probes
 from manage.drill.live.preflight import readiness, unsupported
 from tests.simulation.test_bundle_primary import Site, bundle, location
@@ -28,7 +28,11 @@ def test_a_replica_that_changes_hosts_does_not_inherit_the_evidence_of_its_name(
 
     in_sync = set_transient_attribute("base-1", "db-data-status", "STREAMING|SYNC")
     by_score, verified = ready(), ready(in_sync)
-    assert (by_score.objections, len(by_score.unverified), text.cells(by_score.loss, NOW)[5]) == ((), 1, "unknown")
+    assert (by_score.objections, len(by_score.unverified), forecast_output.cells(by_score.loss, NOW)[5]) == (
+        (),
+        1,
+        "unknown",
+    )
     assert (verified.unverified, "replicas are in sync (db)" in verified.assured) == ((), True)
 
     site.replace("constraints", location(standby, "-INFINITY") + location(spare, "1"))
@@ -46,7 +50,7 @@ def test_a_bundle_without_a_primitive_keeps_serving_and_is_asked_at_all_its_addr
     (spare,) = set("abc") - {lost, stays}
     forecaster = Forecaster(document_of(site), Evidence(), NOW)
     loss = forecaster.predict_node_loss(lost)
-    assert (loss.fates, text.describe_outcome(loss)) == ((), f"shop to {spare} (still on {stays})")
+    assert (loss.fates, forecast_output.describe_outcome(loss)) == ((), f"shop to {spare} (still on {stays})")
     asked = plan_probes(document_of(site), forecaster.rehearsal.services, []).asked
     assert [each.text for each in asked] == ["192.0.2.1 or 192.0.2.2 port 80"]
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.simulator.earlier_members import earlier_members
 from lab.simulator.runner import run_seed
+from tests.simulation.earlier_members import earlier_members
 
 pytestmark = pytest.mark.simulation
 

@@ -3,7 +3,7 @@
 import pytest
 
 from cib.requests import Request
-from cib.typed.status_view import erased_resources
+from cib.typed_views.status_view import erased_resources
 from crmd.messages import ApplyCib, CleanupResource
 from lab.simulator.scenario import primitive
 from tests.simulation.remote_stage import cluster, location, orders

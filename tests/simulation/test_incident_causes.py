@@ -4,9 +4,9 @@ from datetime import UTC, datetime
 
 import pytest
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
-from crmd import drill_mark
+from crmd import running_drill_record
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, Fence, UpdateAttribute
 from lab.simulator.bundles import meta
@@ -15,9 +15,9 @@ from lab.simulator.incidents.cluster import run_seed
 from lab.simulator.incidents.observer import IncidentLog
 from lab.simulator.incidents.oracle import Episode, Tally
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, Stage
 from lab.simulator.world import BOOT_OFFSET_MS
-from pengine.causes import input_history, tracing
+from pengine.causes import root_cause_tracing, scheduler_input_history
 from tests.simulation.remote_stage import location
 
 pytestmark = pytest.mark.simulation
@@ -100,7 +100,7 @@ def test_a_move_names_its_author_and_includes_dependent_services():
 
 def test_changes_that_are_observed_together_are_not_blamed_on_the_last_author(monkeypatch):
     site = Site()
-    monkeypatch.setattr(input_history, "RESOURCES_PER_SECOND", 0)
+    monkeypatch.setattr(scheduler_input_history, "RESOURCES_PER_SECOND", 0)
     site.decoy()
     site.add("constraints", location("db", "b", 1))
     site.add("constraints", location("db", "a", 500))
@@ -134,8 +134,10 @@ def test_simultaneous_failures_are_separate_incidents():
 
 
 def test_a_dependent_joins_the_incident_and_is_traced_only_after_the_failover(monkeypatch):
-    site, decide, states = Site(ORDER), tracing._decide, []  # noqa: SLF001
-    monkeypatch.setattr(tracing, "_decide", lambda *given: states.append(site.state("a").idle) or decide(*given))
+    site, decide, states = Site(ORDER), root_cause_tracing._decide, []  # noqa: SLF001
+    monkeypatch.setattr(
+        root_cause_tracing, "_decide", lambda *given: states.append(site.state("a").idle) or decide(*given)
+    )
     site.results["b", "web", "start"] = (-1, 2000)
     site.crash_and_view("c")
     assert site.history() == [("c lost (no heartbeat on any link)", False, ["db", "site"])]
@@ -217,8 +219,8 @@ def test_a_returning_node_does_not_report_its_own_absence_as_an_outage():
 
 
 def test_a_drill_is_the_cause_of_its_own_moves_only():
-    site, mark = Site(), drill_mark.DrillMark("k", "move", "b", "root", "a", BOOT_OFFSET_MS // 1000)
-    for step in (drill_mark.write, drill_mark.hold, drill_mark.erase):
+    site, mark = Site(), running_drill_record.DrillMark("k", "move", "b", "root", "a", BOOT_OFFSET_MS // 1000)
+    for step in (running_drill_record.write, running_drill_record.hold, running_drill_record.erase):
         site.change(*step(site.controller("a").document, mark))
         site.run(1000)
     site.clients.set_standby("b", on=True)

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
-from lab.simulator.replacing import replaced
+from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.scenario import FIRST_WITH_MISBEHAVIOUR, MOVABLE, make
 from lab.simulator.world import World
 from lrmd.executor import Executor
+from tests.simulation.patching import replaced
 
 pytestmark = pytest.mark.simulation
 STEP_MS = 6_000

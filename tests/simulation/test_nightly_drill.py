@@ -4,9 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from cib.document import Document
-from crmd.incidents.last_drill import DrillAnswer
-from manage.drill.evidence import Evidence
-from manage.drill.regressions import NightlyDrill, archived_versions, is_worse
+from crmd.incidents.last_drill_result import DrillAnswer
+from manage.drill.forecast_inputs import Evidence
+from manage.drill.forecast_regressions import NightlyDrill, archived_versions, is_worse
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 NOW = 1_700_000_000

@@ -15,16 +15,16 @@ import pytest
 from cib.configuration import ConfiguredResource
 from cib.tree.xml import to_line
 from crmd.incidents.operation_timings import Timed
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from ipc.files.node_directories import CONFIG_VARIABLE
 from lab.drill.__main__ import answers
 from lab.drill.dependencies import infer_dependencies
-from manage.backend import FileBackend
-from manage.common.failure import Failure
+from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
-from manage.drill import random_drill, random_text
+from manage.drill import random_drill, random_drill_output
 from manage.drill.random_drill import Tally
 from manage.drill.random_messages import Event, Finding, Played, Request, Unplayable
 from manage.wizards.apply import apply_wizard
@@ -117,7 +117,7 @@ def test_the_manuals_examples_pass_verify_and_give_the_documented_findings(kind,
     tally = drilled(cib(text), first=5, until=lambda finding: True, **known)
     assert kinds(tally) == [kind]
     shown = manual.block(PAGE, MISTAKES[kind][2]).text.splitlines()
-    assert shown[0].replace("n2", "n1") == next(random_text.report(tally)).replace("n2", "n1")
+    assert shown[0].replace("n2", "n1") == next(random_drill_output.report(tally)).replace("n2", "n1")
     assert shown[1].strip() == f"advice: {tally.found[0].finding.mends[0]}"
     assert kinds(drilled(cib(text.replace(*MENDED[kind])), tally.seeds + 2, first=5, **known)) == []
 
@@ -208,7 +208,7 @@ def test_similar_findings_are_reported_once_with_the_simplest_seed():
     tally = Tally(1)
     for each in (played(1, "db", 2), played(2, "web", 1), played(3, "db", 1)):
         tally.add(each)
-    assert list(random_text.report(tally))[:3] == [
+    assert list(random_drill_output.report(tally))[:3] == [
         "1. web",
         "    also affected: db",
         "    in 3 of 3 seeds; to reproduce, run: crm cluster drill --seed 2",
@@ -298,7 +298,7 @@ def test_features_that_are_not_simulated_are_listed():
         "primitive idle ocf:pacekeeper:Dummy\nrsc_ticket there site: idle\n"
         "location fit web rule -inf: state ne good and defined state\nproperty maintenance-mode=true"
     )
-    said = "\n".join(random_text.report(drilled(cib(NODES + DEVICE + WEB + text), 1, first=2)))
+    said = "\n".join(random_drill_output.report(drilled(cib(NODES + DEVICE + WEB + text), 1, first=2)))
     for words in (
         "maintenance",
         "the tickets site",

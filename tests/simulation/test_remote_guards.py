@@ -8,7 +8,7 @@ from crmd.dc.remote.joins import RemoteJoins
 from crmd.dc.remote.states import State
 from crmd.messages import ApplyCib, Fence
 from crmd.peer_messages import OfRemote, OrderDone, RemoteState, Results, Sought
-from crmd.recorded.connection_results import CONNECTION, ConnectionEnd, ConnectionOutcome
+from crmd.recorded.remote_connection_results import CONNECTION, ConnectionEnd, ConnectionOutcome
 from lab.simulator.scenario import primitive
 from lrmd.messages import OcfExit, Operation
 from tests.simulation.remote_stage import assert_undisturbed, cluster, constrain, location, remote_nodes

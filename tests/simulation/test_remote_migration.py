@@ -2,11 +2,11 @@
 
 import pytest
 
-from cib.settings import set_property
+from cib.property_requests import set_property
 from crmd.messages import ApplyCib
 from crmd.recorded.cib_view import CibView
 from lab.simulator.scenario import primitive
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 
 pytestmark = pytest.mark.simulation

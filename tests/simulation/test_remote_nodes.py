@@ -10,13 +10,13 @@ from crmd.messages import ApplyCib, CleanupResource, Fence
 from crmd.peer_messages import RemoteState
 from heartbeat.supervision.supervisor import HANG_MS
 from lab.simulator.cluster import SimulatedCluster
-from lab.simulator.earlier_members import earlier_members
 from lab.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
 from lab.simulator.nodes.remote_links import SimulatedLink
 from lab.simulator.scenario import GUEST, LAUNCHER, Scenario, connection, launcher, names, primitive
-from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, Stage
 from lab.simulator.world import World
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
+from tests.simulation.earlier_members import earlier_members
 
 pytestmark = pytest.mark.simulation
 

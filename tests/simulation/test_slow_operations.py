@@ -8,9 +8,9 @@ import random
 
 import pytest
 
-from cib.settings import set_property
+from cib.property_requests import set_property
 from crmd.messages import ApplyCib, UpdateAttribute
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, group
 
 NODES = ("n1", "n2", "n3")

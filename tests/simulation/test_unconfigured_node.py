@@ -2,10 +2,10 @@
 
 import pytest
 
-from cib.settings import set_property
-from cib.typed.empty_cib import empty_document, is_unconfigured
+from cib.property_requests import set_property
+from cib.typed_views.empty_cib import empty_document, is_unconfigured
 from crmd.messages import ApplyCib
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 
 pytestmark = pytest.mark.simulation
 

@@ -20,9 +20,9 @@ from pathlib import Path
 
 import pytest
 
-from cib.settings import set_property
+from cib.property_requests import set_property
 from crmd.messages import ApplyCib
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, option
 
 FILES = sorted((Path(__file__).parent / "control").glob("*.txt"))

@@ -1,7 +1,7 @@
 """The DC records its version in the CIB."""
 
 from cib.document import Document
-from cib.replication.history import HistoryPoint
+from cib.replication.version_history import HistoryPoint
 from crmd.recorded.cib_view import CibView
 from ipc.version import NAME, VERSION
 

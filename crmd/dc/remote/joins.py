@@ -9,7 +9,7 @@ from __future__ import annotations
 from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, JoinRecorded, Upkeep
-from crmd.dc.remote import containers
+from crmd.dc.remote import bundle_node_mapping
 from crmd.dc.remote.reachability import capable_members
 from crmd.dc.remote.session import Joined
 from crmd.peer_messages import (
@@ -25,7 +25,7 @@ from crmd.peer_messages import (
     TryToReach,
     result_key,
 )
-from crmd.recorded import remote_states
+from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
 from ipc.time_units import Milliseconds
 
@@ -108,7 +108,7 @@ class RemoteJoins:
             case Stopping() if is_owner:
                 self._outbox.write(Upkeep("a remote node's shutdown request"), self._cib.request_shutdown(node))
                 self._execution.abort(f"{node} is shutting down", now)
-            case Leased() if is_owner and (requests := remote_states.leased(self._cib, node)):
+            case Leased() if is_owner and (requests := remote_node_states.leased(self._cib, node)):
                 self._outbox.write(Upkeep("a remote node's lease"), requests)
             case Rival(other) if is_owner and self._join.find(other) is None and self._rivals.get(node) != other:
                 self._rivals[node] = other
@@ -118,14 +118,14 @@ class RemoteJoins:
 
     def _accept(self, member: str, node: str, state: RemoteState, now: Milliseconds) -> None:
         """Make the member the node's owner, and record the state that the node reported."""
-        before = remote_states.state_of(self._cib, node)
+        before = remote_node_states.state_of(self._cib, node)
         had_orders = bool(self._execution.resources_in_flight(node))
         self._execution.node_unavailable(node, now)
         unprobed = frozenset(each.resource for each in state.table.resources if each.unknown)
         self._routes.apply(node, Joined(member, (state.life, state.number), unprobed))
         if (before.life, bool(before.in_ccm)) != (state.life, True):
             self._outbox.note("notice", "remote.joined", f"{node} has joined through {member}", node=node)
-        parts = containers.by_node(node, state.table, state.unrecorded, state.in_flight)
+        parts = bundle_node_mapping.by_node(node, state.table, state.unrecorded, state.in_flight)
         # The node may be compromised, so it is trusted only about the bundles that the cluster has placed on it.
         foreign = [parts.pop(name) for name in sorted(parts.keys() - {node, *self._routes.bundle_nodes_on(node)})]
         if keys := tuple(result_key(result) for part in foreign for result in part.results):
@@ -133,9 +133,11 @@ class RemoteJoins:
         own = parts[node].table(state.table)
         assert own is not None
         is_active = bool(state.table.active_order)
-        marks = remote_states.joined(self._cib, node, state.life, stopping=state.stopping, runs_resources=is_active)
+        marks = remote_node_states.joined(
+            self._cib, node, state.life, stopping=state.stopping, runs_resources=is_active
+        )
         histories = [
-            *remote_states.history(self._cib, node, own),
+            *remote_node_states.history(self._cib, node, own),
             *self._execution.bundle_node_updates(node, state.table, parts),
         ]
         # A member that still has the node recorded as down would, as the next DC, start its resources elsewhere.

@@ -9,15 +9,15 @@ from typing import NamedTuple
 
 from cib.configuration import ConfiguredRemote
 from cib.requests import Request
-from cib.typed.status_view import RemoteStateView, erased_resources
-from cib.typed.status_view import remote_states as recorded_states
+from cib.typed_views.status_view import RemoteStateView, erased_resources
+from cib.typed_views.status_view import remote_states as recorded_states
 from crmd.dc.action_execution import Execution
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
-from crmd.dc.remote import graph_filter
-from crmd.dc.remote.first_use import NOT_YET_USED, FirstUse
+from crmd.dc.remote import transition_filter
 from crmd.dc.remote.joins import RemoteJoins
+from crmd.dc.remote.mixed_version_guard import NOT_YET_USED, FirstUse
 from crmd.dc.remote.reachability import AFTER_CHANGE_MS, Reachability
 from crmd.dc.remote.session import Link, NoAnswer, RetryStarted
 from crmd.dc.remote.states import (
@@ -32,11 +32,11 @@ from crmd.dc.remote.states import (
     restriction,
     waits_for_lease,
 )
-from crmd.recorded import remote_states
+from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.connection_results import CONNECTION
 from crmd.recorded.operation_history import may_run
-from crmd.recorded.remote_states import state_of
+from crmd.recorded.remote_connection_results import CONNECTION
+from crmd.recorded.remote_node_states import state_of
 from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import ClusterSettings, Quorum
@@ -104,16 +104,16 @@ class RemoteNodes:
                 return []
             states = (state_of(self._cib, node) for node in self._cib.remote_nodes())
             unused = (each.name for each in states if not each.in_ccm and each.absent != why)
-            return [request for node in unused for request in remote_states.unused(node, why)]
+            return [request for node in unused for request in remote_node_states.unused(node, why)]
         waiting = (each.name for each in self._reachability.absent() if each.absent in NOT_YET_USED)
-        return [request for node in waiting for request in remote_states.clear_absence(self._cib, node)]
+        return [request for node in waiting for request in remote_node_states.clear_absence(self._cib, node)]
 
     def admit(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
         """Return the part of a graph that may run now, and start the writes and deadlines that release the rest."""
-        if changes := graph_filter.maintenance_changes(graph):
-            self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_states.maintenance(changes))
+        if changes := transition_filter.maintenance_changes(graph):
+            self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_node_states.maintenance(changes))
         if self._first_use.why_not:
-            graph = graph_filter.without_bundles(graph)
+            graph = transition_filter.without_bundles(graph)
         facts = self._facts(graph)
         states = {node: classify(each) for node, each in facts.items()}
         restrictions = {
@@ -122,7 +122,7 @@ class RemoteNodes:
             if BLOCKED[state]
         }
         cluster_size = len(self._cib.node_names()) + len(self._cib.remote_nodes())
-        allowed = graph_filter.without_blocked(graph, restrictions, cluster_size)
+        allowed = transition_filter.without_blocked(graph, restrictions, cluster_size)
 
         for node, state in states.items():
             self._enter(node, state, facts[node], now)
@@ -165,7 +165,7 @@ class RemoteNodes:
             return graph
         remotes = {node for node, remote in self._cib.remote_nodes().items() if not remote.launcher}
         bundles = {node for node, host in self._routes.hosts().items() if host in remotes}
-        return graph_filter.without_stops(graph, remotes | bundles)
+        return transition_filter.without_stops(graph, remotes | bundles)
 
     def check_watched(self, now: Milliseconds) -> None:
         """Request a scheduler run if a node that restricted the last graph has changed. Called after every event."""
@@ -188,8 +188,8 @@ class RemoteNodes:
         if not records:
             return {}
         in_flight = (each.operation for each in self._execution.under_way())
-        connecting = graph_filter.connected_by(graph) | {op.resource for op in in_flight if op.agent == CONNECTION}
-        fenced, excluded = graph_filter.fenced_by(graph), self._reachability.excluded_members()
+        connecting = transition_filter.connected_by(graph) | {op.resource for op in in_flight if op.agent == CONNECTION}
+        fenced, excluded = transition_filter.fenced_by(graph), self._reachability.excluded_members()
         return {
             node: Facts(
                 kind=_kind(records[node], remotes.get(node)),

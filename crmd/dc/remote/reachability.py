@@ -6,16 +6,16 @@ the member permanently, and the node could be fenced when it loses its owner.
 
 from __future__ import annotations
 
-from cib.typed.status_view import RemoteStateView, remote_states_with
+from cib.typed_views.status_view import RemoteStateView, remote_states_with
 from cib.values.attribute_names import fail_count_name
 from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
-from crmd.dc.remote.first_use import NOT_YET_USED
+from crmd.dc.remote.mixed_version_guard import NOT_YET_USED
 from crmd.peer_messages import REMOTE_NODES, TryToReach
-from crmd.recorded import remote_states
+from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.remote_states import STOPPED_THERE, state_of
+from crmd.recorded.remote_node_states import STOPPED_THERE, state_of
 from ipc.time_units import Milliseconds
 
 SHORT_INTERVAL_MS = 3000
@@ -93,5 +93,5 @@ class Reachability:
             self._outbox.write(Upkeep("a connection's fail count"), self._cib.clear_failures(member, node))
             self._execution.abort(f"{member} can reach {node} again", now)
         if state_of(self._cib, node).absent not in ("", *NOT_YET_USED):
-            self._outbox.write(Upkeep("a remote node's return"), remote_states.clear_absence(self._cib, node))
+            self._outbox.write(Upkeep("a remote node's return"), remote_node_states.clear_absence(self._cib, node))
             self._execution.abort(f"{node} is reachable again", now)

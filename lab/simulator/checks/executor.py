@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from crmd.recorded.graph_actions import TransitionKey
+from crmd.recorded.transition_actions import TransitionKey
 from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from crmd.messages import ClientReply, Done
 from crmd.peer_messages import Term
-from crmd.recorded.graph_actions import TransitionKey
+from crmd.recorded.transition_actions import TransitionKey
 from ipc.log.record import Note
 from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.inspection import ControllerView, MachineView

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection
 
-from crmd.recorded.graph_actions import TransitionKey
+from crmd.recorded.transition_actions import TransitionKey
 from heartbeat.messages import Member
 from lab.simulator.bundles import CLONED
 from lab.simulator.checks.invariant import Invariant, Watch

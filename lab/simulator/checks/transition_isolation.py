@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cib.document import Document
-from crmd.recorded.graph_actions import TransitionKey
+from crmd.recorded.transition_actions import TransitionKey
 from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.checks.resources import is_ordered
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World
 from lrmd.messages import Operation, inner_name
-from pengine.incremental.resource_components import Components
+from pengine.incremental.independent_resource_sets import Components
 from pengine.unpack import unpack
 
 

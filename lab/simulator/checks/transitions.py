@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.values.scalars import INFINITY
-from crmd.recorded.graph_actions import is_cancel, is_delete, waits_for_result
+from crmd.recorded.transition_actions import is_cancel, is_delete, waits_for_result
 from ipc.log.record import Note
 from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.checks.suite import Invariants

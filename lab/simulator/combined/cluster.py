@@ -10,7 +10,7 @@ from dataclasses import replace
 import msgspec
 
 from cib.document import Document
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from cib.values.attribute_names import base_name
 from crmd.messages import ClientReply, Failed
 from heartbeat.corosync.events import RingNode
@@ -25,8 +25,8 @@ from lab.simulator.combined.sequences import Sequences
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync.messaging import GroupProcess
 from lab.simulator.fault_storm import StormCluster
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.nodes.controller import ControllerProcess
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.scenario import FAULTS_BEGIN_MS, REMOTES, SETTLE_MS, Scenario
 from lab.simulator.world import World
 from lrmd.messages import inner_name

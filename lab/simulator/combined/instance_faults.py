@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import random
 
-from lab.simulator.agents import AgentFault
 from lab.simulator.bundles import CLONED
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.combined.fault_kinds import may_stall_members
 from lab.simulator.combined.layout import BUNDLE
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.machine import SimulatedMachine
 
 
 class InstanceFaults:

@@ -6,13 +6,13 @@ import random
 from collections.abc import Callable
 from functools import partial
 
-from lab.simulator.agents import AgentFault
 from lab.simulator.combined import layout
 from lab.simulator.combined.fault_kinds import may_cut_links
 from lab.simulator.fault_storm import StormCluster
 from lab.simulator.faults.live_migration import BEGINS_WITHIN_MS, DisturbedMigration
 from lab.simulator.faults.remote_nodes import kill_both
-from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lab.simulator.nodes.process import SimulatedProcess
 from lab.simulator.nodes.remote_node import SimulatedRemote
 from lab.simulator.scenario import GUEST, LAUNCHER, REMOTES

@@ -11,7 +11,7 @@ from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.messaging import CorosyncProcess, GroupProcess
 from lab.simulator.corosync.totem import Totem
 from lab.simulator.faults.injector import Injector
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.scenario import Scenario
 from lab.simulator.tiebreakers import ARBITER
 from lab.simulator.world import World

@@ -26,8 +26,8 @@ from lab.simulator.checks.invariant import Invariant
 from lab.simulator.corosync.group import GroupEvent, Handle
 from lab.simulator.corosync.totem import SAME_PID, Totem
 from lab.simulator.corosync_conf import CorosyncConf
-from lab.simulator.machine import MachineCluster, SimulatedMachine
 from lab.simulator.nodes.crash_announcer import SimulatedCrashAnnouncer
+from lab.simulator.nodes.machine import MachineCluster, SimulatedMachine
 from lab.simulator.nodes.messaging_base import LayerProcess
 from lab.simulator.nodes.process import SimulatedProcess
 

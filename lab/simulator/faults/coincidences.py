@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.process import SimulatedProcess
 
 POLL_MS = 10

@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 
-from lab.simulator.agents import AgentFault as AgentFault
 from lab.simulator.faults import coincidences
 from lab.simulator.faults.live_migration import journey
 from lab.simulator.faults.maintenance import start_by_hand, update_software
@@ -13,8 +12,9 @@ from lab.simulator.faults.private_attributes import private_notes
 from lab.simulator.faults.remote_nodes import RemoteFaults
 from lab.simulator.faults.slow_fencing import slow_device
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Weather
+from lab.simulator.nodes.agents import AgentFault as AgentFault
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.process import SimulatedProcess
 from lab.simulator.scenario import MOVABLE, PRIMITIVES, Fault
 from lab.simulator.tiebreakers import ARBITER, ROUTER

@@ -6,10 +6,10 @@ import random
 from collections.abc import Callable
 from functools import partial
 
-from lab.simulator.agents import AgentFault
-from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.hypervisor import ARRIVES, ON_BOTH, STAYS
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.scenario import GUESTS
 
 POLL_MS = 10

@@ -9,7 +9,7 @@ from crmd.events import ClientAsked
 from crmd.messages import UpdateAttribute
 from lab.simulator.checks.private_attributes import AGENT, POSITION
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 
 LASTS_MS = (5_000, 25_000)
 PAUSE_MS = (50, 1_500)

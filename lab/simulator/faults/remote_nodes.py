@@ -6,7 +6,7 @@ import random
 from collections.abc import Iterable
 
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.remote_node import SimulatedRemote
 from lab.simulator.scenario import LAUNCHER
 

@@ -7,17 +7,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 from cib.values.attribute_names import promotion_score_name
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, CleanupResource, ClientRequest, Fence, UpdateAttribute
-from lab.simulator.agents import AgentFault
 from lab.simulator.bundles import BUNDLED, PROMOTABLE
 from lab.simulator.checks.resources import promotion_of
 from lab.simulator.combined import layout
 from lab.simulator.combined.cluster import CombinedCluster
 from lab.simulator.incidents.services import CHECK, CHECKED, service_of
+from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE
 from lrmd.messages import inner_name
 

@@ -12,7 +12,7 @@ from lab.simulator.incidents.actions import OF_NODES, OF_SERVICES, Action, Actio
 from lab.simulator.incidents.observer import IncidentLog
 from lab.simulator.incidents.oracle import Episode, Tally
 from lab.simulator.incidents.services import CHECKED, RULE, service_of
-from lab.simulator.machine import SimulatedMachine
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.scenario import Features, Scenario
 from lab.simulator.world import BOOT_OFFSET_MS, World
 

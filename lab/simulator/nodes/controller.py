@@ -6,7 +6,7 @@ from typing import Protocol
 
 from cib.configuration import node_id
 from cib.replica import StoreEffect
-from cib.replication.background_work import (
+from cib.replication.background_validation import (
     BackgroundResult,
     BackgroundWork,
     Examine,
@@ -16,7 +16,7 @@ from cib.replication.background_work import (
     run_background_work,
 )
 from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
-from cib.typed.status_view import resource_history
+from cib.typed_views.status_view import resource_history
 from crmd.controller import Controller
 from crmd.events import (
     CibPatched,
@@ -49,17 +49,17 @@ from crmd.events import (
 )
 from crmd.messages import ClientRequest, ClusterState
 from crmd.peer_messages import Term
-from crmd.recorded.connection_results import CONNECTION
+from crmd.recorded.remote_connection_results import CONNECTION
 from crmd.states import State
 from heartbeat.messages import StillHere, StopReady, StopRequested
 from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer
-from lab.simulator.agents import SimulatedResources
 from lab.simulator.checks.private_attributes import AGENT
 from lab.simulator.checks.transitions import TransitionWatch
+from lab.simulator.nodes.agents import SimulatedResources
 from lab.simulator.nodes.host import Host
 from lab.simulator.nodes.process import RemoteLink, SimulatedProcess, SimulatedSocket
-from lab.simulator.policy import SchedulerProcess
+from lab.simulator.nodes.scheduler import SchedulerProcess
 from lab.simulator.scenario import MARK
 from lab.simulator.world import BOOT_OFFSET_MS
 from lrmd.messages import Cancel, Execute, Forget, Operation

@@ -11,8 +11,8 @@ from heartbeat.packets import LastWord, Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
 from ipc.supervision import StopEverything
 from ipc.time_units import Milliseconds
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.nodes.executor import ExecutorProcess
+from lab.simulator.nodes.machine import SimulatedMachine
 
 
 class StopAllExecutor(ExecutorProcess):

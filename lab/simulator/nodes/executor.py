@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipc.log.record import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
-from lab.simulator.agents import SimulatedResources
+from lab.simulator.nodes.agents import SimulatedResources
 from lab.simulator.nodes.host import Host
 from lab.simulator.nodes.process import SimulatedProcess, SimulatedSocket
 from lrmd.events import (

@@ -25,8 +25,8 @@ from heartbeat.supervision.events import (
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.network import Stream
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
 
 FSYNC_MS = (1, 30)

@@ -16,15 +16,15 @@ from heartbeat.events import (
 from heartbeat.messages import ClusterSettings, ViewInstalled, ViewLost
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Heartbeat, LastWord, Packet
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.supervision.events import (
     ToController,
 )
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
-from heartbeat.timing import Timing
 from ipc.time_units import Milliseconds
 from lab.simulator.checks.views import ViewWatch
-from lab.simulator.machine import SimulatedMachine
 from lab.simulator.nodes.crash_announcer import SimulatedCrashAnnouncer
+from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.messaging_base import LayerProcess
 from lab.simulator.tiebreakers import ARBITER, PING_MS
 

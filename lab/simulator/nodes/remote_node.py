@@ -10,9 +10,9 @@ from heartbeat.supervision.events import ChildAttached, ProcessExited
 from ipc.log.record import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
-from lab.simulator.machine import MachineCluster, SimulatedMachine
 from lab.simulator.nodes.crash_announcer import StopAllExecutor
 from lab.simulator.nodes.executor import ExecutorProcess
+from lab.simulator.nodes.machine import MachineCluster, SimulatedMachine
 from lab.simulator.nodes.process import RemoteLink, SimulatedSocket
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
 from remoted.events import (

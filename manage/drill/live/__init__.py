@@ -10,5 +10,6 @@
 | `report` | compares the prediction with the result |
 | `runner` | is the I/O shell around `state_machine` |
 
-`crmd.drill_mark` records the changes to roll back. If the command dies, `crmd.dc.abandoned_drills` rolls them back.
+`crmd.running_drill_record` records the changes to roll back. If the command dies, `crmd.dc.abandoned_drills` rolls them
+back.
 """

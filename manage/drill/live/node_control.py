@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from crmd.drill_mark import Kind
-from manage.actions.node_commands import command_error_text, run_on
+from crmd.running_drill_record import Kind
+from manage.actions.run_on_nodes import command_error_text, run_on
 
 _ANSWER_S = 60
 _CHECK_SCRIPT = (

@@ -11,22 +11,22 @@ from cib.configuration import bundle_nodes, cluster_options, fenceable_nodes, no
 from cib.document import Document
 from cib.status import set_transient_attribute
 from cib.values.attribute_names import SHUTDOWN
-from crmd import drill_mark
-from crmd.drill_mark import DrillMark, Kind
+from crmd import running_drill_record
 from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import DRILLS
 from crmd.recorded.fencer_adapter import devices_of
+from crmd.running_drill_record import DrillMark, Kind
 from ipc import exit_codes
 from manage.actions.fence_device_checks import FencingTest
-from manage.common.failure import Failure
-from manage.common.remedy import advise
+from manage.common.suggested_fix import advise
+from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import devices_for, unreached_nodes
-from manage.drill import advice
-from manage.drill.evidence import Evidence
-from manage.drill.forecast import Forecaster, Loss, abbreviated_list, promotion_risk
-from manage.replication.replicas import Replica, Sync
+from manage.drill import remediation_advice
+from manage.drill.failover_forecast import Forecaster, Loss, abbreviated_list, promotion_risk
+from manage.drill.forecast_inputs import Evidence
+from manage.replication.replica_sync_state import Replica, Sync
 from pengine.constants import STOPPED
-from pengine.explain.service_types import Service
+from pengine.explain.availability_types import Service
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 ANSWERS_HOLD_S = 3600
@@ -63,7 +63,7 @@ def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices:
 
 def reject_concurrent_drill(document: Document) -> None:
     """Raise Failure if another drill is in progress."""
-    if (other := drill_mark.read(document)) is not None:
+    if (other := running_drill_record.read(document)) is not None:
         raise Failure(
             exit_codes.EXISTS,
             f"{other.text} is in progress, started from {other.origin}. Only one drill can run at a time",
@@ -146,8 +146,8 @@ def _predict(document: Document, present: Forecaster, evidence: Evidence, mark: 
     if mark.kind == "stop":
         requests = [set_transient_attribute(node_id(document, mark.node), SHUTDOWN, str(mark.began))]
     else:
-        operations.perform(supposed, drill_mark.write(supposed, mark), validator=None)
-        requests = drill_mark.hold(supposed, mark)
+        operations.perform(supposed, running_drill_record.write(supposed, mark), validator=None)
+        requests = running_drill_record.hold(supposed, mark)
     operations.perform(supposed, requests, validator=None)
     then = Forecaster(supposed, evidence, mark.began)
     return then.predict_node_loss(), mark.kind == "stop" or then.rehearsal.cluster.node_by_name[
@@ -189,15 +189,15 @@ def _describe(replicas: Iterable[Replica], problem: str, *states: Sync) -> Itera
 def _fencing_objections(document: Document, test: FencingTest | None, mark: DrillMark) -> Iterator[str]:
     if not cluster_options(document).stonith_enabled:
         if mark.kind == "reset":
-            yield advice.SET_UP_FENCING.after("fencing is disabled")
+            yield remediation_advice.SET_UP_FENCING.after("fencing is disabled")
         return
     fencing = devices_of(document, concurrent=True, watchdog_ms=cluster_options(document).watchdog_timeout_ms)
     nodes = fenceable_nodes(document)
     unreached = unreached_nodes(fencing, list(voters(document)), nodes)
-    yield from (advice.add_device(name).after(f"no device can fence {name}") for name in unreached)
+    yield from (remediation_advice.add_device(name).after(f"no device can fence {name}") for name in unreached)
     # A node without a device may rely on its watchdog.
     failing = (name for name in (test.out_of_reach if test else ()) if devices_for(fencing, name))
-    yield from (advice.REPAIR_DEVICE.after(f"no device can fence {name}") for name in failing)
+    yield from (remediation_advice.REPAIR_DEVICE.after(f"no device can fence {name}") for name in failing)
     if test is not None:
         yield from test.device_problems
         yield from (f"{member} could not test the fencing devices: {why}" for member, why in test.unasked.items())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from manage.replication.replicas import Replica
+from manage.replication.replica_sync_state import Replica
 
 
 class ReplicationWatch:

@@ -9,15 +9,15 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from crmd.drill_mark import DrillMark, Kind
 from crmd.incidents.records import Incident, Outage, Step
+from crmd.running_drill_record import DrillMark, Kind
 from manage.common.durations import human_duration
-from manage.drill.forecast import abbreviated_list
+from manage.drill.failover_forecast import abbreviated_list
+from manage.drill.forecast_output import SERVICES_HEAD, columns, places, service_cells
 from manage.drill.live.client_probes import ProbePlan, ProbeResults
 from manage.drill.live.node_control import RejoinPlan
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.state_machine import DrillStateMachine
-from manage.drill.text import SERVICES_HEAD, columns, places, service_cells
 from manage.history.incidents import describe_incident
 from pengine.causes.incident_events import Code
 

@@ -14,21 +14,21 @@ from msgspec.structs import replace
 
 from cib.configuration import bundle_nodes, cluster_options, nodes
 from cib.errors import CibError
-from crmd import drill_mark
+from crmd import running_drill_record
 from crmd.client import Client, ClientError
-from crmd.drill_mark import DrillMark, Kind
 from crmd.incidents.records import Incident, Step
 from crmd.incidents.storage import NodeIncidents
 from crmd.recorded.fencer_adapter import devices_of
+from crmd.running_drill_record import DrillMark, Kind
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.version import NAME, VERSION
 from manage.actions.fence_device_checks import FencingTest, check_all_devices
-from manage.backend import Backend, LiveBackend
+from manage.cib_backend import Backend, LiveBackend
 from manage.common.atomic_files import write_atomically
-from manage.common.failure import Failure
-from manage.drill.evidence import Evidence, gather, with_readings
+from manage.common.tool_error import Failure
+from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live import node_control
 from manage.drill.live.client_probes import ProbeRunner, plan_probes, verify_probes
 from manage.drill.live.preflight import is_recent, readiness, reject_concurrent_drill, unsupported
@@ -36,11 +36,11 @@ from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.report import Plan, Report, lines, report
 from manage.drill.live.state_machine import Act, DrillStateMachine, Observation
 from manage.history.incidents import decode_incidents
-from manage.replication.collection import check_replication
+from manage.replication.redis_state_collection import check_replication
 from manage.status.controller_status import fencing_views
 from manage.status.model import ClusterStatus
 from manage.status.service_status import read_status_with_services
-from pengine.explain.service_types import failure_description
+from pengine.explain.availability_types import failure_description
 
 DIRECTORY = "drills"
 POLL_S, POLL_BACKOFF_FACTOR = 0.25, 3
@@ -136,7 +136,7 @@ class Drill:
 
     def run(self) -> Report:
         """Run the drill and return its report. Raises Failure only if nothing has been changed."""
-        self._backend.apply(drill_mark.write(self._backend.parsed(), self._mark))
+        self._backend.apply(running_drill_record.write(self._backend.parsed(), self._mark))
         began = self._now()
         course = DrillStateMachine(self._mark, self._predicted_ms, began)
         course.steps.append(Step(began, "saved the rollback information in the CIB"))
@@ -194,8 +194,8 @@ class Drill:
         wanted = {each.name for each in self._plan.readiness.services}
         unsynced, in_bundles = self._replication.observe(replicas), set(bundle_nodes(document))
         sight = Observation(
-            has_mark=(mark := drill_mark.read(document)) is not None and mark.key == self._mark.key,
-            is_held=bool(drill_mark.release(document, self._mark)),
+            has_mark=(mark := running_drill_record.read(document)) is not None and mark.key == self._mark.key,
+            is_held=bool(running_drill_record.release(document, self._mark)),
             is_member=is_member,
             is_online=name in here and node is not None and not node.pending and (is_member or node.kind != "cluster"),
             is_leaving=node is not None and node.shutdown,
@@ -225,7 +225,11 @@ class Drill:
                 self._starting = threading.Thread(target=node_control.start, args=(self._mark.node,), daemon=True)
                 self._starting.start()
         else:
-            change = {Act.HOLD: drill_mark.hold, Act.RELEASE: drill_mark.release, Act.ERASE: drill_mark.erase}[act]
+            change = {
+                Act.HOLD: running_drill_record.hold,
+                Act.RELEASE: running_drill_record.release,
+                Act.ERASE: running_drill_record.erase,
+            }[act]
             if requests := change(self._backend.parsed(), self._mark):
                 self._backend.apply(requests)
 
@@ -245,11 +249,13 @@ class Drill:
     def _send_keepalives(self) -> None:
         for count in itertools.count():
             with suppress(ClientError), Client.connect(timeout_s=ANSWER_S) as client:
-                client.update_attribute(drill_mark.ALIVE, f"{self._mark.key}.{count}", lifetime="reboot", private=True)
+                client.update_attribute(
+                    running_drill_record.ALIVE, f"{self._mark.key}.{count}", lifetime="reboot", private=True
+                )
             if self._over.wait(ALIVE_S):
                 break
         with suppress(ClientError), Client.connect(timeout_s=ANSWER_S) as client:
-            client.update_attribute(drill_mark.ALIVE, None, lifetime="reboot", private=True)
+            client.update_attribute(running_drill_record.ALIVE, None, lifetime="reboot", private=True)
 
     def _new_incidents(self) -> list[Incident] | None:
         found = self._read_incidents()

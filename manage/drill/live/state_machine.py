@@ -11,9 +11,9 @@ from enum import Enum, auto
 
 from msgspec import Struct
 
-from crmd.drill_mark import RETURN_MS, START_EVERY_MS, DrillMark
 from crmd.incidents.records import Step
-from manage.drill.forecast import abbreviated_list
+from crmd.running_drill_record import RETURN_MS, START_EVERY_MS, DrillMark
+from manage.drill.failover_forecast import abbreviated_list
 from manage.status.model import FencingView
 
 SETTLE_MS = 1500

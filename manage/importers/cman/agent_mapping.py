@@ -14,9 +14,9 @@ from pathlib import PurePosixPath
 
 from msgspec import Struct, field
 
-from manage.importers.builder import ProposalBuilder
 from manage.importers.cman.resource_trees import Resource
 from manage.importers.proposal import Verdict
+from manage.importers.proposal_builder import ProposalBuilder
 from manage.language.secret_values import is_masked
 from manage.language.word_splitting import quote
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from manage.importers.builder import ProposalBuilder
 from manage.importers.cman.xml_elements import Tag, by_name
 from manage.importers.proposal import Verdict
+from manage.importers.proposal_builder import ProposalBuilder
 
 STICKINESS = 100
 """The stickiness of each resource. rgmanager moves a healthy service only to satisfy its failover domain."""

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from cib.errors import ParseError
 from cib.tree.xml import parse
-from manage.actions.node_commands import is_local_node
+from manage.actions.run_on_nodes import is_local_node
 from manage.common.text_files import is_xml
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.cman.fencing import convert_fencing, sbd_devices

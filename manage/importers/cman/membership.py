@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from manage.importers.builder import ProposalBuilder
 from manage.importers.cman.xml_elements import Tag, by_name
 from manage.importers.proposal import NotImported, Verdict
+from manage.importers.proposal_builder import ProposalBuilder
 
 
 def node_names(cluster: Tag, members: Sequence[str]) -> dict[str, str]:

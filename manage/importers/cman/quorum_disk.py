@@ -13,9 +13,9 @@ from collections.abc import Sequence
 from itertools import combinations
 from pathlib import PurePath
 
-from manage.importers.builder import ProposalBuilder
 from manage.importers.cman.xml_elements import Tag, pairs
 from manage.importers.proposal import Verdict
+from manage.importers.proposal_builder import ProposalBuilder
 from manage.language.word_splitting import quote
 
 _TWO_NODES = 2

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
-from manage.importers.builder import ProposalBuilder
 from manage.importers.cman.agent_mapping import Counterpart
 from manage.importers.cman.resource_trees import Resource
 from manage.importers.proposal import Verdict
+from manage.importers.proposal_builder import ProposalBuilder
 
 _POLICIES = ("restart", "relocate", "disable", "restart-disable")
 _MONITOR_TIMEOUT_S = 90

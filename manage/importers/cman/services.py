@@ -9,13 +9,13 @@ from itertools import combinations, pairwise
 from pathlib import PurePosixPath
 
 from manage.configuration.working_copy import WorkingCopy
-from manage.importers.builder import ProposalBuilder
 from manage.importers.cman.agent_mapping import COUNTERPARTS, Counterpart
 from manage.importers.cman.failover_domains import STICKINESS, Domain, Domains
 from manage.importers.cman.recovery import Recovery, operations_of, recovery_of
 from manage.importers.cman.resource_trees import Resource, definitions_in, in_start_order
 from manage.importers.cman.xml_elements import Tag, note_unused, pairs
 from manage.importers.proposal import Verdict
+from manage.importers.proposal_builder import ProposalBuilder
 
 _MOST_EXCLUSIONS = 10_000
 """The limit on anti-colocations. Each exclusive service needs one for every other service."""

@@ -10,13 +10,13 @@ from manage.common.text_files import is_xml
 from manage.configuration.virtual_ip_check import virtual_ips
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.keepalived import notify_scripts
-from manage.importers.keepalived.file_assignment import settings_by_node
+from manage.importers.keepalived.files_per_node import settings_by_node
 from manage.importers.keepalived.placement import Placement
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed
 from manage.importers.keepalived.resources import members
-from manage.importers.keepalived.services import Service, services
 from manage.importers.keepalived.unsupported_keywords import NO_VRRP
 from manage.importers.keepalived.virtual_servers import VirtualServers
+from manage.importers.keepalived.vrrp_groups import Service, services
 from manage.importers.proposal import NotImported, Place, PreviewNote, Proposal, Source, Verdict
 
 _TYPICAL = re.compile(

@@ -9,13 +9,13 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 
-from manage.importers.keepalived.file_assignment import short_name
+from manage.importers.keepalived.files_per_node import short_name
 from manage.importers.keepalived.placement import Placement
 from manage.importers.keepalived.preprocessor import HOME
 from manage.importers.keepalived.resource_builder import ResourceBuilder, operations
 from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, require_script
-from manage.importers.keepalived.services import Service
 from manage.importers.keepalived.settings import Command
+from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import Verdict
 
 _STATES = ("MASTER", "BACKUP", "FAULT", "STOP")

@@ -16,8 +16,8 @@ from msgspec.structs import replace
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed, operations
 from manage.importers.keepalived.resources import own_interfaces, require_interface
 from manage.importers.keepalived.script_checks import CHECK_SCRIPT_ADVICE, require_script
-from manage.importers.keepalived.services import Service
 from manage.importers.keepalived.settings import OWNER, Check, Tracked, link_of
+from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import NotImported, Verdict
 from manage.language.word_splitting import quote
 

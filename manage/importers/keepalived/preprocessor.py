@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from manage.common.compression import read_file
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.importers.proposal import NotImported, Place, PreviewNote, Source, Verdict
 
 HOME = "/etc/keepalived"

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 
 from manage.configuration.working_copy import WorkingCopy
-from manage.importers.builder import ProposalBuilder, format_pairs
 from manage.importers.proposal import PreviewNote
+from manage.importers.proposal_builder import ProposalBuilder, format_pairs
 from manage.language.word_splitting import quote
 
 _RETRY = "failure-timeout=60s"

@@ -6,8 +6,8 @@ import shlex
 
 from manage.importers.keepalived.network import Address
 from manage.importers.keepalived.resource_builder import ResourceBuilder, operations
-from manage.importers.keepalived.services import Router, Service
 from manage.importers.keepalived.settings import Instance, virtual_mac
+from manage.importers.keepalived.vrrp_groups import Router, Service
 from manage.importers.proposal import NotImported, Verdict
 
 _MONITOR_S = 5

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.importers.keepalived.parser import Statement
 from manage.importers.proposal import PreviewNote, Verdict
 

@@ -6,14 +6,14 @@ import ipaddress
 import shlex
 from collections.abc import Iterator, Sequence
 
-from manage.importers.keepalived.file_assignment import short_name
+from manage.importers.keepalived.files_per_node import short_name
 from manage.importers.keepalived.parser import Statement
 from manage.importers.keepalived.preprocessor import HOME
 from manage.importers.keepalived.resource_builder import ResourceBuilder, operations
 from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, require_script
-from manage.importers.keepalived.services import Service
 from manage.importers.keepalived.settings import Settings
 from manage.importers.keepalived.unsupported_keywords import FOR_THE_CHECKER
+from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import NotImported, Verdict
 
 _SCHEDULERS = ("rr", "wrr", "lc", "wlc", "lblc", "lblcr", "sh", "mh", "dh", "fo", "ovf", "sed", "nq", "twos")

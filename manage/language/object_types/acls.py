@@ -6,12 +6,12 @@ from typing import Any
 
 from cib.tree.xml import Element, children, new_element
 from manage.language.acl import InvalidPermission, permission_from_words, shortcut_of
-from manage.language.constraint_items import TransformError
-from manage.language.object_types.field_mapping import DESCRIPTION, ID, Attribute, Fields, Parts, References, Table
-from manage.language.objects import AclTarget, Permission, Role, User
+from manage.language.constraint_parsing import TransformError
+from manage.language.object_types.xml_field_mapping import DESCRIPTION, ID, Attribute, Fields, Parts, References, Table
+from manage.language.parsed_objects import AclTarget, Permission, Role, User
+from manage.language.quoting_and_highlighting import Writer, always_quoted
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.syntax_tree_helpers import branches_of, setting_of, text_of, tokens_of
-from manage.language.write import Writer, always_quoted
 
 _PERMISSION = Table(
     Permission, "permission", "acl_permission",

@@ -6,12 +6,12 @@ from itertools import pairwise
 
 from cib.tree.xml import Element, add_element, children, new_element
 from manage.language.object_types.attribute_sets import ATTRIBUTES, META
-from manage.language.object_types.converter import Kind
-from manage.language.object_types.field_mapping import DESCRIPTION, ID, Attribute, Parts, Table, Value
-from manage.language.objects import Alert, AttributeSet, Recipient, Select
+from manage.language.object_types.converter_interface import Kind
+from manage.language.object_types.xml_field_mapping import DESCRIPTION, ID, Attribute, Parts, Table, Value
+from manage.language.parsed_objects import Alert, AttributeSet, Recipient, Select
+from manage.language.quoting_and_highlighting import Writer
 from manage.language.syntax_tree import SyntaxTree, Token
 from manage.language.syntax_tree_helpers import tokens_of
-from manage.language.write import Writer
 from manage.language.xml_building import Context
 from manage.language.xml_reading import NotExpressible
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections import Counter
 
 from cib.tree.xml import Element, add_element, children, new_element
-from manage.common.language_errors import did_you_mean
-from manage.language.constraint_items import TransformError
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.language.constraint_parsing import TransformError
 from manage.language.object_types.attribute_sets import ATTRIBUTES, UTILIZATION, Sets, write_pair
-from manage.language.object_types.converter import Kind
-from manage.language.object_types.field_mapping import DESCRIPTION, Fields, Id, Parts, References, Row, Table
+from manage.language.object_types.converter_interface import Kind
 from manage.language.object_types.rules import RULE
-from manage.language.objects import FencingLevel, FencingTopology, Node, Properties, Tag, series_of
+from manage.language.object_types.xml_field_mapping import DESCRIPTION, Fields, Id, Parts, References, Row, Table
+from manage.language.parsed_objects import FencingLevel, FencingTopology, Node, Properties, Tag, series_of
+from manage.language.quoting_and_highlighting import Writer
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.syntax_tree_helpers import setting_of, text_of, tokens_of
-from manage.language.write import Writer
 from manage.language.xml_building import Context, present
 from manage.language.xml_reading import NotExpressible, only
 

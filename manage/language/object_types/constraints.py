@@ -8,14 +8,14 @@ from typing import TypeVar
 from msgspec import Struct
 
 from cib.tree.xml import Element, add_element, children, tag_of
-from manage.common.language_errors import did_you_mean
-from manage.language.constraint_items import LOSS_POLICIES, TransformError, kind_text, read_items, score_text
-from manage.language.object_types.field_mapping import ID, Attribute, Fields, Parts, Row, Setting, Table
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.language.constraint_parsing import LOSS_POLICIES, TransformError, kind_text, read_items, score_text
 from manage.language.object_types.rules import RULE
-from manage.language.objects import Colocation, ConstraintMember, Location, Order, ResourceSet, Ticket
+from manage.language.object_types.xml_field_mapping import ID, Attribute, Fields, Parts, Row, Setting, Table
+from manage.language.parsed_objects import Colocation, ConstraintMember, Location, Order, ResourceSet, Ticket
+from manage.language.quoting_and_highlighting import Writer, score_word
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.syntax_tree_helpers import branches_of, role_of, text_of, tokens_of
-from manage.language.write import Writer, score_word
 from manage.language.xml_building import Context, present
 from manage.language.xml_reading import NotExpressible, only
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from cib.tree.xml import Element, add_element, children, new_element
-from manage.common.language_errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.language.agent_names import agent_text, find_agent
-from manage.language.constraint_items import ROLES, TransformError, canonical_role
+from manage.language.constraint_parsing import ROLES, TransformError, canonical_role
 from manage.language.object_types.attribute_sets import META, PARAMS, UTILIZATION, Sets, pair_tokens, parse_pairs
-from manage.language.object_types.converter import Kind
-from manage.language.object_types.field_mapping import DESCRIPTION, ID, Fields, Parts, Row, Table
-from manage.language.objects import (
+from manage.language.object_types.converter_interface import Kind
+from manage.language.object_types.xml_field_mapping import DESCRIPTION, ID, Fields, Parts, Row, Table
+from manage.language.parsed_objects import (
     AgentSpec,
     AttributeSet,
     Bundle,
@@ -22,6 +22,7 @@ from manage.language.objects import (
     Operations,
     Primitive,
 )
+from manage.language.quoting_and_highlighting import Writer
 from manage.language.syntax_tree import SyntaxTree, Token
 from manage.language.syntax_tree_helpers import (
     XML_NAME,
@@ -32,7 +33,6 @@ from manage.language.syntax_tree_helpers import (
     text_of,
     tokens_of,
 )
-from manage.language.write import Writer
 from manage.language.xml_building import Context, present, resolve
 from manage.language.xml_reading import NotExpressible, check_role, only
 

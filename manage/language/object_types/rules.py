@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 
 from cib.tree.xml import Element, add_element, children, new_element
-from manage.language.constraint_items import TransformError, score_text
-from manage.language.object_types.converter import Kind
-from manage.language.objects import AttributeExpression, DateExpression, Expression, Rule
+from manage.language.constraint_parsing import TransformError, score_text
+from manage.language.object_types.converter_interface import Kind
+from manage.language.parsed_objects import AttributeExpression, DateExpression, Expression, Rule
+from manage.language.quoting_and_highlighting import Writer, quoted, quoted_word, score_word
 from manage.language.syntax_tree import SyntaxTree, Token
 from manage.language.syntax_tree_helpers import branches_of, checked_id, option_of, role_of, setting_of, tokens_of
-from manage.language.write import Writer, quoted, quoted_word, score_word
 from manage.language.xml_building import Context, present, resolve
 from manage.language.xml_reading import NotExpressible, check_role, only
 

@@ -12,7 +12,7 @@ def cib(data, scratch):
     from cib.document import Document
     from cib.errors import CibError
     from cib.schema import validate
-    from manage.common.failure import Failure
+    from manage.common.tool_error import Failure
     from manage.configuration.show import text_of
     from manage.configuration.verify import verify
     from manage.configuration.working_copy import WorkingCopy
@@ -97,16 +97,16 @@ def xpath(data, scratch):
 @target(made=lambda: seed("marks/values").splitlines())
 def marks(data, scratch):
     """What daemons note in attributes, which people can write as well; and a step of "What if"."""
-    from cib.values import other_cluster_manager
-    from console.what_if import steps
-    from crmd.recorded import left_running
-    from crmd.recorded.graph_actions import TransitionKey
-    from manage.common.failure import Failure
+    from cib.values import other_manager_attribute
+    from console.what_if import injected_events
+    from crmd.recorded import resources_left_running
+    from crmd.recorded.transition_actions import TransitionKey
+    from manage.common.tool_error import Failure
 
     said = text(data)
-    for kind in (left_running, other_cluster_manager):
+    for kind in (resources_left_running, other_manager_attribute):
         assert kind.from_text(kind.to_text(kind.from_text(said))) == kind.from_text(said)
     TransitionKey.parse(said)
     with suppress(Failure):
-        step = steps.parse(said)
-        assert steps.parse(step.words) == step
+        step = injected_events.parse(said)
+        assert injected_events.parse(step.words) == step

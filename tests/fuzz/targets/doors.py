@@ -174,7 +174,7 @@ def login(data, scratch):
 def machine(data, scratch):
     """What a remote node says to a member, and a tool in a bundle to its host."""
     from crmd.serving.remote_node_validation import decode_from_machine
-    from lrmd.containers.tool_proxy import read_request
+    from lrmd.containers.cluster_tool_proxy import read_request
 
     for read in (decode_from_machine, read_request):
         with suppress(ValueError):
@@ -191,12 +191,12 @@ def _joining():
 @target("joining: ", made=_joining)
 def joining(data, scratch):
     """From a stranger at the port, who is not let in; and to a new machine, which is as before when it gives up."""
-    from host.joining import connection, listener, member_client, messages
+    from host.joining import connection, listener, messages, new_node_client
+    from host.joining.config_file_transfer import JoinFiles
     from host.joining.invitation import Invitation
-    from host.joining.node_files import JoinFiles
     from ipc.files.node_directories import NodeDirectories
     from ipc.transport.framing import encode_frame
-    from manage.common.failure import Failure
+    from manage.common.tool_error import Failure
 
     class Secured(socket.socket):
         def getpeername(self):
@@ -223,7 +223,7 @@ def joining(data, scratch):
     files = JoinFiles(directories)
     with suppress(Failure), patch("heartbeat.corosync.config_files.DIRECTORY", node / "corosync"):
         try:
-            files.put([member_client._with_local_interfaces(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
+            files.put([new_node_client._with_local_interfaces(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
         finally:
             files.roll_back()
     assert (node / "config" / "ha.cf").read_bytes() == b"as before"
@@ -240,7 +240,7 @@ def _questions():
 def privileged(data, scratch):
     """What the console's process without rights asks the other one; the token `text` stands for a session of root."""
     from console.privileged import request_handler
-    from console.privileged.connections import Connections
+    from console.privileged.controller_connections import Connections
     from console.privileged.logins import SessionManager
     from ipc.files.node_directories import NodeDirectories
 
@@ -282,12 +282,12 @@ def _noted(tasks, work):
 
 @cache
 def _browser(scratch):
-    from console.document_source import FileOrigin
-    from console.page_thread import PageThread
-    from console.snapshot import SnapshotCache
+    from console.cib_source import FileOrigin
+    from console.cluster_snapshot import SnapshotCache
+    from console.page_render_thread import PageThread
     from console.web.application import application
     from console.web.local_login import LocalAuthenticator
-    from console.web.request_guard import RequestGuard
+    from console.web.security_middleware import RequestGuard
 
     words = []
     entrance = LocalAuthenticator(SnapshotCache(FileOrigin(scratch / "console.xml", "now.xml")), "pk", words.append)
@@ -300,8 +300,8 @@ def console(data, scratch):
     """`METHOD ADDRESS`, headers, an empty line and a body, from somebody who is logged in. None is a fault of ours."""
     from urllib.parse import unquote
 
-    from manage.common.failure import Failure
-    from manage.common.language_errors import LanguageError
+    from manage.common.crm_syntax_errors import LanguageError
+    from manage.common.tool_error import Failure
     from tests.unit.console.clusters import SICK
 
     head, _, body = data.partition(b"\n\n")

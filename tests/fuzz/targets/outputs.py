@@ -31,7 +31,7 @@ def agent_output(data, scratch):
 def log(data, scratch):
     """Read from a file, told as a timeline, and masked for a report."""
     from manage.history import log_files, log_filters, timeline, timeline_builder
-    from manage.report.masking import Masking
+    from manage.report.secret_masking import Masking
 
     (scratch / "ha-log").write_bytes(data)
     entries = list(log_files.entries_between(scratch / "ha-log", "n1", 1, 2**40, UTC))

@@ -19,21 +19,21 @@ from tests.fuzz.target import NOW, fresh, seed, target
     "disk: the last drill",
 )
 def stored_state(data, scratch):
-    from cib.replication import history
-    from crmd.incidents import last_drill, storage
+    from cib.replication import version_history
+    from crmd.incidents import last_drill_result, storage
     from heartbeat.daemon import state_file
     from heartbeat.tiebreak.arbiter_daemon import read_arbiter_state
 
-    for name in (state_file.FILE_NAME, "arbiter", storage.ENDED, storage.OPEN, storage.STARTS, last_drill.FILE):
+    for name in (state_file.FILE_NAME, "arbiter", storage.ENDED, storage.OPEN, storage.STARTS, last_drill_result.FILE):
         (scratch / name).write_bytes(data)
     with suppress(state_file.StateUnreadable):
         state_file.read_state(scratch, 1)
     with suppress(ValueError):
         read_arbiter_state(scratch / "arbiter")
-    with suppress(history.HistoryError):
-        history.decode(data)
+    with suppress(version_history.HistoryError):
+        version_history.decode(data)
     kept = storage.IncidentFiles(scratch)
-    kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill.load_drill_result(scratch)
+    kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill_result.load_drill_result(scratch)
 
 
 @target(
@@ -64,7 +64,7 @@ def run_directory(data, scratch):
     """In the place of each file that an executor has left: the next one begins."""
     from ipc.files.node_directories import NodeDirectories
     from lrmd.executor import Executor
-    from lrmd.run_directory import RunDirectory
+    from lrmd.saved_state_files import RunDirectory
 
     root = fresh(scratch) / "run" / "lrmd"
     kept = RunDirectory(NodeDirectories.from_environment(), lambda note: None)
@@ -88,7 +88,7 @@ def _backups():
 def backup(data, scratch):
     """As the file itself, packed, and as the list of contents in one."""
     from host.backups import archive
-    from manage.common.failure import Failure
+    from manage.common.tool_error import Failure
 
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=1) as file:
@@ -121,8 +121,8 @@ def _reports():
 def report(data, scratch):
     """As a packed report for `crm history`, and as a compressed file."""
     from manage.common.compression import unpacked
-    from manage.common.failure import Failure
-    from manage.history.source import open_source
+    from manage.common.tool_error import Failure
+    from manage.history.log_locations import open_source
 
     (path := fresh(scratch) / "report").write_bytes(data)
     with suppress(Failure):

@@ -20,7 +20,7 @@ def ha_cf_change(data, scratch):
     from heartbeat.config import ha_cf_editing as editing
     from heartbeat.config.ha_cf import parse_ha_cf
     from ipc.text.encodings import as_utf8
-    from manage.report.masking import Masking
+    from manage.report.secret_masking import Masking
 
     def read(changed):
         result = parse_ha_cf(changed.encode(errors="surrogateescape"), scratch / "ha.cf", "n1")
@@ -89,8 +89,8 @@ def corosync_conf(data, scratch):
     from host.adoption.corosync_conf import read_corosync_conf
     from host.backups import corosync_files
     from host.corosync import node_list
-    from manage.common.failure import Failure
-    from manage.report.masking import Masking
+    from manage.common.tool_error import Failure
+    from manage.report.secret_masking import Masking
 
     said = conf.decoded(data)
     Masking().corosync_conf(said)
@@ -112,9 +112,9 @@ def corosync_conf(data, scratch):
 
 
 def _imported(data, scratch):
-    from manage.common.failure import Failure
+    from manage.common.tool_error import Failure
     from manage.configuration.working_copy import WorkingCopy
-    from manage.importers.formats import propose
+    from manage.importers.format_detection import propose
     from manage.importers.proposal import Source
     from manage.language.parse import parse_line
     from tests.unit.crmsh.samples import EMPTY
@@ -146,8 +146,8 @@ def cman(data, scratch):
 @target()
 def language(data, scratch):
     """What is taken in is shown as lines that can be taken in again."""
-    from manage.common.failure import Failure, is_invalid_character_error
-    from manage.common.language_errors import LanguageError
+    from manage.common.crm_syntax_errors import LanguageError
+    from manage.common.tool_error import Failure, is_invalid_character_error
     from manage.configuration.load_files import parse_text
     from manage.configuration.load_objects import load_objects
     from manage.configuration.show import text_of
@@ -216,7 +216,7 @@ def users(data, scratch):
 @target()
 def settings(data, scratch):
     """As crm.conf, as the console's list of other clusters, as a unit of systemd and as the name of a time zone."""
-    from console.privileged.other_clusters import other_clusters
+    from console.privileged.cluster_list_file import other_clusters
     from crmsh.invocation import preferences
     from manage.agents.systemd_dependencies import settings_in
     from pengine.local_timezone import local_zone
@@ -246,7 +246,7 @@ def _wizards():
 @target(made=_wizards)
 def wizard(data, scratch):
     """Its name, and a line for each value."""
-    from manage.common.failure import Failure
+    from manage.common.tool_error import Failure
     from manage.configuration.load_files import parse_text
     from manage.wizards import arguments, definition
 

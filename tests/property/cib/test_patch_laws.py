@@ -4,7 +4,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cib.document import Document
-from cib.patches.from_journal import changes_of
+from cib.patches.from_undo_journal import changes_of
 from cib.patchset import Patch, apply_patch, diff
 from cib.tree.xml import Element, elements, is_comment, parse
 

@@ -9,7 +9,7 @@ from bench.generated import SITUATIONS, mixed
 from cib.document import Document
 from cib.patches.diff import compare, compare_by_journal
 from cib.tree.xml import ids_in
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration import working_copy
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy

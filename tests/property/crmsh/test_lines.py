@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 
 from crmsh.levels import internal_errors
+from crmsh.levels.command_framework import Level, Quit, ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Level, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.completion import complete_line
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.language.keywords import USAGES
 from tests.property.crmsh.confined import confined
 from tests.seeds import FULL

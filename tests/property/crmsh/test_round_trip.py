@@ -11,7 +11,7 @@ import pytest
 from cib.tree.xml import Element, children, clone, parent_of, remove_element, serialise, tag_of, to_canonical
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects
-from manage.configuration.object_order import as_loaded
+from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.sections import CONTAINERS
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy

@@ -13,8 +13,8 @@ from cib.errors import CibError, SchemaError
 from cib.patchset import Patch, diff
 from cib.schema import has_former_options, validate_root
 from cib.tree.xml import Element, add_element, parse_cib
-from cib.upgrade.in_memory import upgrade_with_status
-from cib.upgrade.steps import upgrade, with_status_of
+from cib.upgrade.in_memory_upgrade import upgrade_with_status
+from cib.upgrade.upgrade_steps import upgrade, with_status_of
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import schedule
 from pengine.unpack import LiveDocument, unpack, unpack_element

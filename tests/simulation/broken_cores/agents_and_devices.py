@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 
-import lrmd.results
+import lrmd.operation_results
 import lrmd.start_parameters
 import stonith.fencing_plan
 import stonith.topology
-from lab.simulator.agents import SimulatedResources
-from lab.simulator.replacing import replaced
+from lab.simulator.nodes.agents import SimulatedResources
+from lrmd.agent_timeouts import ProcessRun
 from lrmd.events import AgentExited, AgentNotRun, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import OcfExit, Operation
-from lrmd.running_agents import ProcessRun
 from lrmd.start_parameters import ExecutionStep
 from stonith.agent_metadata import FenceAgentMetadata
 from stonith.device import Device
+from tests.simulation.patching import replaced
 
 
 def reboot_unfences_the_node() -> AbstractContextManager[None]:
@@ -51,14 +51,14 @@ def stop_uses_current_parameters() -> AbstractContextManager[None]:
 
 def reserved_exit_code_loses_the_result() -> AbstractContextManager[None]:
     """Treat an agent's exit code as a lost result if it equals the internal code for "unknown"."""
-    real = lrmd.results.outcome_of
+    real = lrmd.operation_results.outcome_of
 
     def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOutcome:
         outcome = real(event, run)
         unknown = isinstance(event, AgentExited) and event.exit_code == OcfExit.UNKNOWN
         return outcome._replace(is_known=False) if unknown else outcome
 
-    return replaced((lrmd.results, "outcome_of", outcome_of))
+    return replaced((lrmd.operation_results, "outcome_of", outcome_of))
 
 
 def stop_ignores_a_busy_resource() -> AbstractContextManager[None]:

@@ -13,7 +13,7 @@ from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.arbiter_vote import ArbitersVote
 from heartbeat.tiebreak.messages import Ask
 from ipc.time_units import Milliseconds
-from lab.simulator.replacing import replaced
+from tests.simulation.patching import replaced
 
 
 def arbiter_grants_every_vote() -> AbstractContextManager[object]:

@@ -17,14 +17,14 @@ import pengine.worker
 from cib.replica import Effect, Replica
 from cib.replica_messages import Announce, Update
 from cib.replication.configuration_cache import ConfigurationParts
-from cib.replication.history import HistoryPoint
-from cib.replication.persister import Persister, PersisterEffect
+from cib.replication.disk_write_scheduler import Persister, PersisterEffect
+from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
 from cib.values.version import CibVersion
 from crmd.dc.fencing_requests import FencingRequests
 from crmd.dc.join import JoinMember
 from crmd.dc.transition import Transition
-from crmd.member.accepted_dc import AcceptedDc
+from crmd.member.dc_acceptance import AcceptedDc
 from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
@@ -33,11 +33,11 @@ from heartbeat.messages import Quorum
 from heartbeat.quorum.votes import QuorumCore
 from heartbeat.views.durable_state import DurableStateTracker
 from ipc.time_units import Milliseconds
-from lab.simulator.replacing import replaced
 from lrmd.executor import Executor
 from lrmd.messages import Finished
-from lrmd.stale_requests import RequestGate
+from lrmd.stale_request_filter import RequestGate
 from pengine.graph import Action, Synapse
+from tests.simulation.patching import replaced
 
 
 def no_quorum_check() -> AbstractContextManager[None]:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from lab.simulator.replacing import replaced
 from pengine.status import migration_history, status_reader
 from pengine.working_set.cluster_model import Cluster, Node, Resource
+from tests.simulation.patching import replaced
 
 
 def migration_target_is_ignored() -> AbstractContextManager[None]:

@@ -10,8 +10,8 @@ from contextlib import AbstractContextManager
 
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from ipc.time_units import Milliseconds
-from lab.simulator.replacing import replaced
 from stonith.watchdog_fencing import NotCertain, WatchdogFencing
+from tests.simulation.patching import replaced
 
 
 def failover_before_the_watchdog_fires() -> AbstractContextManager[None]:

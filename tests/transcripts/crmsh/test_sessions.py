@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 
 FOLDER = Path(__file__).parent

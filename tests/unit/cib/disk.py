@@ -14,7 +14,7 @@ from itertools import product
 from pathlib import Path
 from random import Random
 
-from cib.disk.files import Files
+from cib.disk.file_operations import Files
 
 NO_FILE = -1
 

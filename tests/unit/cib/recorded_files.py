@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
 
-from cib.disk.files import Files
+from cib.disk.file_operations import Files
 
 Operation = tuple[str, ...]
 

@@ -8,7 +8,7 @@ from cib.document import Document
 from cib.operations import Validator
 from cib.replica import Replica, ReplicaSettings
 from cib.replica_messages import Outcome, ReplicaMessage
-from cib.replication.background_work import (
+from cib.replication.background_validation import (
     BackgroundWork,
     Examine,
     PatchCopy,
@@ -32,9 +32,9 @@ from cib.replication.events import (
     SendTo,
     WriteDone,
 )
-from cib.replication.history import HistoryPoint, choose, start
+from cib.replication.version_history import HistoryPoint, choose, start
 from cib.requests import Request
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired

@@ -6,7 +6,7 @@ import pytest
 
 from cib.access.acls import Subject, access_for, may_change_status
 from cib.document import Document
-from cib.editing.targets import detached
+from cib.editing.request_targets import detached
 from cib.errors import AccessDeniedError, NotFoundError, SchemaError
 from cib.operations import apply_requests
 from cib.patchset import diff

@@ -9,8 +9,8 @@ import pytest
 from cib import status
 from cib.document import Document, pretty_printed
 from cib.replica_messages import Update
-from cib.replication import history
-from cib.replication.background_work import DocumentRead, Examined, PatchCopy, ReadDocument, run_background_work
+from cib.replication import version_history
+from cib.replication.background_validation import DocumentRead, Examined, PatchCopy, ReadDocument, run_background_work
 from cib.replication.events import Adopt, AdoptionEnded, ClientWrite, RoleChanged
 from cib.requests import Request
 from cib.schema import validate
@@ -218,7 +218,7 @@ def test_an_adoption_ends_when_the_document_was_read_or_cannot_be() -> None:
         (b"<cib", False),
     ):
         node = Cluster("n1", large=True)["n1"]
-        point = history.start(Document.from_bytes(data).version, "d") if ok else node.replica.point
+        point = version_history.start(Document.from_bytes(data).version, "d") if ok else node.replica.point
         asked = node.replica.handle(Adopt(data, point), Milliseconds(0))
         assert [type(effect) for effect in asked] == [ReadDocument]
         answer = run_background_work(asked[0], None)  # type: ignore[arg-type]
@@ -229,7 +229,7 @@ def test_an_adoption_ends_when_the_document_was_read_or_cannot_be() -> None:
 def test_an_adoption_is_given_up_when_its_term_ends() -> None:
     node = Cluster("n1", large=True)["n1"]
     data = b'<cib epoch="7" admin_epoch="0" num_updates="0"><configuration/></cib>'
-    point = history.start(Document.from_bytes(data).version, "d")
+    point = version_history.start(Document.from_bytes(data).version, "d")
     (asked,) = node.replica.handle(Adopt(data, point), Milliseconds(0))
     node.replica.handle(RoleChanged("none"), Milliseconds(0))
     assert node.replica.handle(run_background_work(asked, None), Milliseconds(0)) == []  # type: ignore[arg-type]

@@ -12,8 +12,8 @@ import pengine
 from bench.generated import mixed
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS, OPTION_BY_NAME
 from cib.catalogue.effective_options import EffectiveOptions
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, GROUP_META, META_BY_NAME, RESOURCE_META
-from cib.catalogue.setting import Setting
 from cib.catalogue.value_checks import problem
 from cib.configuration import cluster_options
 from cib.document import Document

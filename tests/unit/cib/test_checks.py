@@ -3,7 +3,7 @@
 import pytest
 
 from cib.checks import check
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from tests.unit.cib.test_schema import DUMMY, A, cib
 
 OFF = '<cluster_property_set id="cib-bootstrap-options"><nvpair id="o" name="stonith-enabled" value="false"/>'

@@ -10,8 +10,8 @@ from cib.replication.configuration_cache import ConfigurationParts
 from cib.status import HistoryResource, OperationRecord, record_operation
 from cib.tree.elements import Tree
 from cib.tree.xml import MAX_DEPTH, Element, new_element, parse, serialise, shell_of, shell_text
-from cib.typed.changes import classify
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.change_events import classify
+from cib.typed_views.empty_cib import empty_document
 
 VERSIONED = b'<cib admin_epoch="0" epoch="3" num_updates="1"><configuration/><status/></cib>'
 

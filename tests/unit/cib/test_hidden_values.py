@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cib.access.acls import Subject
-from cib.access.error_filter import filter_error
+from cib.access.validation_error_filter import filter_error
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.requests import Request

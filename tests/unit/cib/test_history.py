@@ -2,7 +2,7 @@
 
 import pytest
 
-from cib.replication.history import (
+from cib.replication.version_history import (
     RECENT_MAX,
     HistoryPoint,
     Relation,

@@ -6,7 +6,7 @@ import errno
 import os
 from pathlib import Path
 
-from cib.disk.files import Files
+from cib.disk.file_operations import Files
 from cib.disk.journal import JOURNAL, PREALLOCATED_BYTES
 from cib.replication.events import Persisted, PersistFailed
 from cib.store import Store

@@ -5,10 +5,10 @@ import pytest
 from cib.errors import ParseError
 from cib.replica import Replica, ReplicaSettings
 from cib.replication.events import ClientWrite, Effect, RoleChanged, WriteDone
-from cib.replication.history import start
-from cib.replication.sequencer import COMMIT_TIMER
+from cib.replication.version_history import start
+from cib.replication.write_sequencer import COMMIT_TIMER
 from cib.tree.xml import MAX_DEPTH, parse
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from ipc import size_limits
 from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired

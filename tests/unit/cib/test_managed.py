@@ -3,7 +3,7 @@
 import pytest
 
 from cib.document import Document
-from cib.typed.unmanaged_resources import unmanaged
+from cib.typed_views.unmanaged_resources import unmanaged
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="o">{options}</cluster_property_set></crm_config>

@@ -17,7 +17,7 @@ from cib.replica_messages import (
     Snapshot,
     Update,
 )
-from cib.replication.history import HistoryError, HistoryPoint, Stamp, WriteId, decode, encode, extend, start
+from cib.replication.version_history import HistoryError, HistoryPoint, Stamp, WriteId, decode, encode, extend, start
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
 

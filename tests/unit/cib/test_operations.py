@@ -7,7 +7,7 @@ import pytest
 from cib.document import Document
 from cib.errors import CibError, ExistsError, InvalidRequestError, NotFoundError, OldDataError, SchemaError
 from cib.operations import Origin, Request, apply_requests, query
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from cib.values.version import CibVersion
 
 CIB = b"""

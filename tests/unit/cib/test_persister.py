@@ -2,8 +2,8 @@
 
 from unittest.mock import Mock
 
-from cib.replication.history import start
-from cib.replication.persister import Persister
+from cib.replication.disk_write_scheduler import Persister
+from cib.replication.version_history import start
 from cib.values.version import CibVersion
 
 

@@ -12,7 +12,7 @@ import pytest
 from cib.disk.startup_recovery import DocumentOrigin
 from cib.document import Document
 from cib.replication.events import Persist, Persisted
-from cib.replication.history import HistoryPoint
+from cib.replication.version_history import HistoryPoint
 from cib.store import Store
 from tests.unit.cib.disk import Disk, DiskFiles
 from tests.unit.cib.test_store import PLACE, Writer, nothing_wrong

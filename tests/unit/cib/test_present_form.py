@@ -10,7 +10,7 @@ from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.tree.xml import Element, parse_cib, serialise
-from cib.upgrade.in_memory import upgrade_in_memory, upgrade_with_status
+from cib.upgrade.in_memory_upgrade import upgrade_in_memory, upgrade_with_status
 
 OLD = """
 <cib validate-with="pacemaker-1.2" admin_epoch="0" epoch="1" num_updates="0">

@@ -4,12 +4,12 @@ from collections import deque
 
 import pytest
 
+from cib.property_requests import add_node
 from cib.replication.acknowledgement import vote_change_problem
 from cib.replication.events import ClientWrite, RoleChanged
-from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER
+from cib.replication.write_sequencer import COMMIT_TIMER, GATHER_TIMER
 from cib.requests import Request
 from cib.schema import validate
-from cib.settings import add_node
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
 from tests.unit.cib.replicas import Cluster, count_up, has, resource

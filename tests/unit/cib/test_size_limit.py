@@ -7,13 +7,13 @@ import pytest
 from cib.errors import InvalidRequestError
 from cib.replica import Replica, ReplicaSettings
 from cib.replication.events import ClientWrite, Effect, RoleChanged, WriteDone
-from cib.replication.history import start
-from cib.replication.sequencer import COMMIT_TIMER
+from cib.replication.version_history import start
+from cib.replication.write_sequencer import COMMIT_TIMER
 from cib.requests import Request
 from cib.tree import size_limit
 from cib.tree.size_limit import MEASURE_EVERY_MS, SizeLimit, size_of
 from cib.tree.xml import Element, parse_cib
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from ipc.size_limits import MIB
 from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired

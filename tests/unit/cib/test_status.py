@@ -4,7 +4,7 @@ import msgspec
 
 from cib.document import Document
 from cib.operations import Request, apply_requests
-from cib.settings import add_node, delete_node_attribute, set_node_attribute, set_property
+from cib.property_requests import add_node, delete_node_attribute, set_node_attribute, set_property
 from cib.status import (
     HistoryResource,
     NodeStateUpdate,
@@ -22,7 +22,7 @@ from cib.status import (
     update_cib_attributes,
     update_node_state,
 )
-from cib.typed.changes import (
+from cib.typed_views.change_events import (
     AttributeChanged,
     AttributesRemoved,
     Change,
@@ -35,7 +35,7 @@ from cib.typed.changes import (
     ResourceHistoryRemoved,
     classify,
 )
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 
 VIP = HistoryResource("vip", "ocf", "heartbeat", "IPaddr2")
 START = OperationRecord(

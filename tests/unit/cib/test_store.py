@@ -12,10 +12,10 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.operations import Validator
 from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
-from cib.replication.history import HistoryPoint, Stamp, confirm, extend
+from cib.replication.version_history import HistoryPoint, Stamp, confirm, extend
 from cib.store import CONFLICTING_COPIES_MAX, DOCUMENT, RECORD, Store, reason_of
-from cib.typed.empty_cib import empty_document
-from cib.values.reports import Report
+from cib.typed_views.empty_cib import empty_document
+from cib.values.validation_reports import Report
 from tests.unit.cib.recorded_files import RecordedFiles, remains
 
 PLACE = Path("/var/lib/pacekeeper/cib")

@@ -13,7 +13,7 @@ from cib.document import Document
 from cib.schema import validate
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import Element, elements, name_of, parse_cib, serialise
-from cib.upgrade.steps import NEWEST, Upgrade, upgrade
+from cib.upgrade.upgrade_steps import NEWEST, Upgrade, upgrade
 
 A = '<primitive id="a" class="lsb" type="x"/>'
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 from starlette.testclient import TestClient
 
-from console.document_source import FileOrigin
-from console.page_thread import PageThread
-from console.snapshot import SnapshotCache
+from console.cib_source import FileOrigin
+from console.cluster_snapshot import SnapshotCache
+from console.page_render_thread import PageThread
 from console.web.application import application
 from console.web.local_login import LocalAuthenticator
-from console.web.request_guard import RequestGuard
+from console.web.security_middleware import RequestGuard
 
 HOST = "127.0.0.1:7630"
 

@@ -20,8 +20,8 @@ from crmd.messages import (
     FencingChecked,
     UpdateAttribute,
 )
+from manage.simulation.editable_status import StatusCopy
 from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
-from manage.simulation.status_copy import StatusCopy
 from manage.status.model import NodeView
 from manage.status.reader import read_status
 from stonith.messages import DeviceAnswer

@@ -18,16 +18,16 @@ from cib.access.acls import Subject, access_for, restrictions_for
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
-from console.page_thread import PageThread
+from console.page_render_thread import PageThread
 from console.privileged.client import PrivilegedClient
-from console.privileged.connections import Connections
+from console.privileged.controller_connections import Connections
 from console.privileged.logins import SessionManager
 from console.privileged.request_handler import RequestHandler
 from console.web.application import application
+from console.web.cluster_subscriptions import Subscriptions
 from console.web.login import NodeAuthenticator
-from console.web.other_consoles import Peers
-from console.web.request_guard import LoginQuotas, RequestGuard
-from console.web.subscriptions import Subscriptions
+from console.web.peer_console_client import Peers
+from console.web.security_middleware import LoginQuotas, RequestGuard
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
 from crmd.incidents.records import Incident
 from crmd.incidents.storage import NodeIncidents
@@ -62,8 +62,8 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.transport import unix_sockets
-from manage.common.failure import Failure
-from manage.status.finding import WELL, Finding
+from manage.common.tool_error import Failure
+from manage.status.health_finding import WELL, Finding
 from pengine.wire import Seen
 from tests.unit.console import deeds
 

@@ -18,19 +18,19 @@ from starlette.testclient import TestClient
 from uvicorn import Server
 
 from cib.document import Document
-from console.document_source import ConnectionStatus, FileOrigin
-from console.page_thread import PageThread
-from console.privileged.root_files import NoSuchFile, RootFiles
-from console.snapshot import SnapshotCache
+from console.cib_source import ConnectionStatus, FileOrigin
+from console.cluster_snapshot import SnapshotCache
+from console.page_render_thread import PageThread
+from console.privileged.root_only_file_access import NoSuchFile, RootFiles
 from console.web.application import application
-from console.web.other_consoles import UnreachableConsole
+from console.web.peer_console_client import UnreachableConsole
 from console.web.request_context import RequestContext
-from console.web.request_guard import RequestGuard
+from console.web.security_middleware import RequestGuard
 from console.web.server import configuration
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.backend import Backend, FileBackend
-from manage.common.failure import Failure
+from manage.cib_backend import Backend, FileBackend
+from manage.common.tool_error import Failure
 from tests.unit.console.browsing import HOST
 from tests.unit.console.clusters import SECRET
 from tests.unit.crmsh.past import BEGAN, PastNode

@@ -14,8 +14,8 @@ from uvicorn import Server
 
 from cib.document import Document
 from cib.patchset import diff
+from console.web.live_status_feed import UserFeed
 from console.web.server import configuration
-from console.web.user_feed import UserFeed
 from crmd.messages import CibChanged
 from crmd.wire import encode
 from ipc.transport import unix_sockets

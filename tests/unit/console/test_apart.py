@@ -10,8 +10,8 @@ import pytest
 
 from console.actions import forked_worker
 from console.actions.forked_worker import ForkedWorker
-from console.page_thread import PageThread
-from manage.common.failure import Failure
+from console.page_render_thread import PageThread
+from manage.common.tool_error import Failure
 
 
 def ask(work):

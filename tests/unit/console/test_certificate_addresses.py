@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from console.privileged import process
+from console.privileged import main_loop
 from console.privileged.certificate import NAMES_MAX
 from ipc.files.node_directories import NodeDirectories
 
@@ -24,10 +24,10 @@ def test_only_an_address_that_is_not_configured_replaces_the_certificate(count, 
         f"<cib><configuration><resources>{resources}</resources></configuration></cib>"
     )
     names = ["n1", "198.51.100.1"]
-    monkeypatch.setattr(process, "names_of_node", lambda _: names)
-    monkeypatch.setattr(process, "listen", lambda _: None)
+    monkeypatch.setattr(main_loop, "names_of_node", lambda _: names)
+    monkeypatch.setattr(main_loop, "listen", lambda _: None)
     with socket.socket() as unused:
-        console = process.PrivilegedProcess(directories, unused, SimpleNamespace(node="n1"))
+        console = main_loop.PrivilegedProcess(directories, unused, SimpleNamespace(node="n1"))
     needs_restart = console._needs_other_certificate  # noqa: SLF001
 
     names.append("192.0.2.1")

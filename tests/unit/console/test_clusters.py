@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from console.privileged.other_clusters import other_clusters
+from console.privileged.cluster_list_file import other_clusters
 from tests.unit.console.test_access import TOKEN, USERS
 from tests.unit.console.test_emergencies import Person
 from tests.unit.console.test_peers import make_authority, served

@@ -14,8 +14,8 @@ from manage.agents.metadata import read_metadata
 from manage.configuration.load_objects import replace_objects
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import AgentSpec
 from manage.language.parse import parse_line
+from manage.language.parsed_objects import AgentSpec
 from tests.unit.crmsh.samples import TWO_NODES
 
 CASES = sorted((Path(__file__).parents[2] / "differential" / "cases").glob("*.xml"))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from console.web.other_consoles import Peers
+from console.web.peer_console_client import Peers
 from tests.unit.console.browsing import Browser
 from tests.unit.console.chromium import Window
 from tests.unit.console.clusters import HEALTHY, SICK

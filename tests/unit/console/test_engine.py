@@ -8,7 +8,7 @@ import weakref
 
 import pytest
 
-from console.page_thread import SLACK, PageThread
+from console.page_render_thread import SLACK, PageThread
 
 
 class Circle:

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from bench.generated import mixed
-from console.document_source import FileOrigin
-from console.snapshot import SnapshotCache
+from console.cib_source import FileOrigin
+from console.cluster_snapshot import SnapshotCache
 from console.view_models.capitalisation import begun
-from console.view_models.remedies import remedy_view
+from console.view_models.suggested_fixes import remedy_view
 from crmd.incidents.records import Incident, Outage, Step
 from crmd.messages import FenceRecord
-from manage.common.remedy import advise
+from manage.common.suggested_fix import advise
 from manage.status.service_status import read_status_with_services
 from pengine.wire import Seen
 from stonith.messages import FencingState
@@ -98,7 +98,7 @@ def test_healthy_services_are_collapsed_in_a_large_cluster(tmp_path: Path) -> No
 
 
 def test_incidents_have_a_headline_and_a_timeline(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
+    monkeypatch.setattr("console.cluster_subscription.TICK_S", 0.05)
     at = int(time.time() - 3600) * 1000
     steps = [Step(at, "n2 lost (no answer on any link)"), Step(at + 1000, "n2 fenced")]
     outage = Outage("job", at - 2000, at + 1000, at + 3000, at + 4000, ("n1",))
@@ -120,7 +120,7 @@ def test_incidents_have_a_headline_and_a_timeline(tmp_path: Path, monkeypatch) -
 
 def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr("crmd.serving.cluster_summary.HISTORIES_MIN", 6)
-    monkeypatch.setattr("console.cluster_feed.OUTLINE_S", 0.01)
+    monkeypatch.setattr("console.cluster_subscription.OUTLINE_S", 0.01)
 
     def becomes(here: House, document: str) -> None:
         status = read_status_with_services(document.encode())

@@ -8,13 +8,13 @@ import pytest
 
 from bench.generated import Situation, mixed
 from cib.patches.patch import Create, Delete, Patch
-from console.document_source import FileOrigin, LoadedCib
-from console.snapshot import NEWEST, Snapshot, SnapshotCache
+from console.cib_source import FileOrigin, LoadedCib
+from console.cluster_snapshot import NEWEST, Snapshot, SnapshotCache
 from console.view_models.last_operations import events
 from console.view_models.nodes import nodes
 from console.view_models.resources import rows
 from manage.status.health import findings
-from manage.status.incremental_state import IncrementalState
+from manage.status.incremental_cluster_state import IncrementalState
 from pengine.local_timezone import process_zone
 from tests.unit.console.clusters import AT, SICK, WELL, cluster, node, operation
 

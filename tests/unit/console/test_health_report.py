@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from manage.common.remedy import advise
-from manage.status.background_checks import not_run
-from manage.status.finding import WRONG, Finding
+from manage.common.suggested_fix import advise
+from manage.status.background_health_results import not_run
+from manage.status.health_finding import WRONG, Finding
 from tests.unit.console.clusters import AT, HEALTHY
 from tests.unit.console.living import House
 from tests.unit.console.test_a_part import NODES, STATUS, WEB, as_alice
@@ -19,7 +19,7 @@ DUPLICATE = Finding.of(WRONG, "surroundings.duplicate-address", "web's address i
 
 
 def test_pages_api_and_metrics_follow_the_background_check(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
+    monkeypatch.setattr("console.cluster_subscription.TICK_S", 0.05)
 
     async def play(here: House, person: Person) -> None:
         await says_soon(person, "Cluster is healthy")

@@ -7,8 +7,8 @@ import os
 import pytest
 
 from console.actions.definitions import Order
-from console.actions.jobs import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
-from manage.common.failure import Failure
+from console.actions.job_records import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
+from manage.common.tool_error import Failure
 
 
 def job(name: str) -> Job:

@@ -16,7 +16,7 @@ import pytest
 from cryptography import x509
 
 from console.privileged.certificate import certificate
-from console.privileged.connections import Connections
+from console.privileged.controller_connections import Connections
 from console.privileged.logins import SessionManager
 from console.privileged.messages import (
     Answer,
@@ -35,7 +35,7 @@ from console.privileged.messages import (
 from console.privileged.request_handler import QUESTIONS_MAX, RequestHandler
 from console.privileged.sessions import RENEWED_S, VALID_S, LoginSession, read, renewed, sign
 from crmd.remote_access.credential_files import SESSIONS, UnusableFile
-from crmd.remote_access.limits import WRONG_MAX
+from crmd.remote_access.login_limits import WRONG_MAX
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from tests.unit.console.living import user_line

@@ -15,10 +15,10 @@ import pytest
 from uvicorn import Server
 from uvicorn.server import ServerState
 
-from console.web import connection_limits, listener, request_guard
+from console.web import connection_limits, listener, security_middleware
 from console.web.connection_limits import ConnectionLimits
 from console.web.listener import accept_connections
-from console.web.request_guard import LoginQuotas, QuotaExceeded
+from console.web.security_middleware import LoginQuotas, QuotaExceeded
 from console.web.server import HEAD_S, HeaderTimeoutProtocol, configuration
 from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import HEALTHY
@@ -65,12 +65,12 @@ def test_requests_are_rate_limited_per_session() -> None:
             async with counted.reserve(login, "/"):
                 pass
 
-        for _ in range(request_guard.REQUESTS_PER_S):
+        for _ in range(security_middleware.REQUESTS_PER_S):
             await ask("a")
         with pytest.raises(QuotaExceeded):
             await ask("a")
         await ask("b")
-        clock.now += 1 / request_guard.REQUESTS_PER_S
+        clock.now += 1 / security_middleware.REQUESTS_PER_S
         await ask("a")
         with pytest.raises(QuotaExceeded):
             await ask("a")
@@ -79,7 +79,7 @@ def test_requests_are_rate_limited_per_session() -> None:
 
 
 def test_previews_queue_with_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(request_guard, "PATIENCE_S", 0.01)
+    monkeypatch.setattr(security_middleware, "PATIENCE_S", 0.01)
 
     async def play() -> None:
         counted, done = LoginQuotas(), asyncio.Event()
@@ -88,7 +88,7 @@ def test_previews_queue_with_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
             async with counted.reserve(login, "/api/v1/previews"):
                 await done.wait()
 
-        begun = [asyncio.create_task(preview(str(number))) for number in range(request_guard.PREVIEWS_MAX)]
+        begun = [asyncio.create_task(preview(str(number))) for number in range(security_middleware.PREVIEWS_MAX)]
         await asyncio.sleep(0)
         for login in ("0", "another"):
             with pytest.raises(QuotaExceeded):

@@ -10,12 +10,12 @@ from cib.document import Document
 from console.actions.catalogue import KINDS, action_for_remedy, command_of, kind_of
 from console.actions.definitions import Order, simulate_action
 from console.actions.dry_run import MemoryBackend
-from crmsh.levels.framework import Level
+from crmsh.levels.command_framework import Level
 from crmsh.levels.node import LEVEL as NODE
 from crmsh.levels.resource import LEVEL as RESOURCE
 from crmsh.levels.site import LEVEL as SITE
-from manage.backend import FileBackend
-from manage.common.remedy import Remedy
+from manage.cib_backend import FileBackend
+from manage.common.suggested_fix import Remedy
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import LOST, WELL
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from bench.generated import mixed
-from console.web.pages import STATIC
+from console.web.template_rendering import STATIC
 from tests.unit.console.browsing import Browser
 from tests.unit.console.clusters import HEALTHY, HOSTILE, HOSTILE_TEXT, SECRET, SICK, WELL, cluster, node, operation
 

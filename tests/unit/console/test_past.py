@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 from starlette.testclient import TestClient
 
-from console.document_source import ClusterOrigin, open_origin
-from console.page_thread import PageThread
-from console.snapshot import SnapshotCache
+from console.cib_source import ClusterOrigin, open_origin
+from console.cluster_snapshot import SnapshotCache
+from console.page_render_thread import PageThread
 from console.web.application import application
 from console.web.local_login import LocalAuthenticator
-from console.web.request_guard import RequestGuard
+from console.web.security_middleware import RequestGuard
 from ipc.log.record import Note
 from tests.unit.console import chromium
 from tests.unit.console.browsing import HOST

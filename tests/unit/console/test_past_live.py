@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from console.actions import audit_log
 from console.actions.catalogue import Order
-from console.actions.jobs import DONE, FAILED, Job
+from console.actions.job_records import DONE, FAILED, Job
 from console.privileged import session_requests
 from ipc.log.record import Note, render
 from tests.unit.console.clusters import SECRET, WELL
@@ -73,7 +73,7 @@ def test_failed_actions_are_read_from_the_journal(tmp_path: Path, monkeypatch: p
     program = tmp_path / "journalctl"
     program.write_text(f'#!/bin/sh\ncase "$*" in *"-u pacekeeper-console.service") cat {tmp_path}/said;; esac\n')
     program.chmod(0o755)
-    monkeypatch.setattr("console.privileged.root_files.JOURNAL_HOLDS_S", 0)
+    monkeypatch.setattr("console.privileged.root_only_file_access.JOURNAL_HOLDS_S", 0)
     assert alpha.get(f"/api/v1/history?{FRAME}").json()["happenings"] == []
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     told = alpha.get(f"/api/v1/history?{FRAME}").json()["happenings"]

@@ -212,7 +212,7 @@ def test_the_time_line_names_a_change_by_its_version(alpha: Node) -> None:
 
 
 def test_a_large_configuration_is_compared_a_part_at_a_time(alpha: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.history.versions.READ_BYTES_MAX", 1)
+    monkeypatch.setattr("console.history.configuration_versions.READ_BYTES_MAX", 1)
     titles = [
         re.findall(r'href="/history/versions/0\.\d"><bdi>([^<]*)<', alpha.get("/history/versions").text) for _ in "12"
     ]

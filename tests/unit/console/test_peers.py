@@ -20,7 +20,7 @@ from console.web.server import configuration
 from crmd.remote_access.credential_files import SESSIONS
 from ipc import exit_codes
 from manage.certificates import issue_for_browsers, make_ca
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 
@@ -110,10 +110,10 @@ def test_timeouts_and_oversized_responses_are_reported(tmp_path: Path, monkeypat
     async def play() -> None:
         async with asker(tmp_path) as visitor:
             assert visitor.ask is not None
-            monkeypatch.setattr("console.web.other_consoles.ANSWER_BYTES_MAX", 10)
+            monkeypatch.setattr("console.web.peer_console_client.ANSWER_BYTES_MAX", 10)
             with pytest.raises(Failure, match="localhost: the response exceeds"):
                 await visitor.ask("localhost", "/api/v1/health")
-            monkeypatch.setattr("console.web.other_consoles.ANSWER_S", 0)
+            monkeypatch.setattr("console.web.peer_console_client.ANSWER_S", 0)
             with pytest.raises(Failure, match="localhost: no response within"):
                 await visitor.ask("localhost", "/api/v1/health")
 

@@ -6,12 +6,12 @@ from datetime import UTC
 import pytest
 
 from console.actions.action_queue import ActionQueue
-from console.actions.controller_check import NOT_CHECKED, checked
 from console.actions.definitions import Order
-from console.document_source import LoadedCib
-from console.snapshot import Snapshot
+from console.actions.preview_validation import NOT_CHECKED, checked
+from console.cib_source import LoadedCib
+from console.cluster_snapshot import Snapshot
 from crmd.messages import TryWrites
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.status.controller_status import query_controller_status
 from tests.unit.crmsh.staged import backend_of, cluster_with, isolate
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import httpx2
 import msgspec
 
-from console.privileged.process import Console
+from console.privileged.main_loop import Console
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 

@@ -15,9 +15,9 @@ from uvicorn import Server
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
 from console.privileged.web_settings import path_of, proxy_of
-from console.web.other_consoles import use_node_certificate
-from console.web.pages import STATIC
+from console.web.peer_console_client import use_node_certificate
 from console.web.server import configuration
+from console.web.template_rendering import STATIC
 from console.web.url_prefix import UrlPrefixMiddleware
 from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.browsing import HOST, Browser

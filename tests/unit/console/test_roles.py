@@ -14,10 +14,10 @@ from console.actions.acl_actions import KINDS
 from console.actions.catalogue import Order
 from console.actions.definitions import needs_cluster
 from console.actions.dry_run import MemoryBackend
-from console.view_models.access import TrialAs, permitted_tasks
 from console.view_models.permitted_actions import OPERATING
+from console.view_models.users_and_roles import TrialAs, permitted_tasks
 from manage.actions.acl_roles import role_of
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.console.test_live import done

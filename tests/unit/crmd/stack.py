@@ -1,8 +1,8 @@
 """Simulated clusters and final assertions that the controller tests share."""
 
 from cib.configuration import node_id
-from cib.typed.status_view import transient_attributes
-from lab.simulator.stage import DEVICE, Stage
+from cib.typed_views.status_view import transient_attributes
+from lab.simulator.scripted_cluster import DEVICE, Stage
 
 
 def cib(*resources: str, stonith: bool = False, options: str = "", nodes: tuple[str, ...] = ()) -> str:

@@ -2,11 +2,11 @@
 
 import pytest
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, ClientReply, ClientRequest, Failed, Fence
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import two
 
 LISTS = b"""<acls>

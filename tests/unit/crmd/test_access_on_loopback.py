@@ -2,8 +2,8 @@
 
 import pytest
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 from crmd.client import Client, ClientError
 from crmd.messages import CibContent
 from tests.unit.crmd.test_access_in_cluster import LISTS, OTHER, STOP

@@ -2,13 +2,13 @@
 
 from cib.configuration import ClusterOptions, cluster_options
 from cib.document import Document
-from cib.replication.history import start
-from cib.typed.status_view import node_states
+from cib.replication.version_history import start
+from cib.typed_views.status_view import node_states
 from cib.values.version import CibVersion
-from crmd.dc.quarantine import waits_for_quorum
+from crmd.dc.node_quarantine import waits_for_quorum
 from crmd.peer_messages import JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import ResourceTable
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 

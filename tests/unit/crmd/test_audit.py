@@ -20,7 +20,7 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
-from crmd.requester import Requester, one_line, program_name
+from crmd.request_origin import Requester, one_line, program_name
 from crmd.serving.audit import begun, ended, is_lasting, summarise
 from ipc.log import rate_limit
 from ipc.log.rate_limit import RateLimitedLog

@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 from cib.values.parameter_digests import digest_parameters
 from crmd.messages import ApplyCib
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentName, AgentTraits, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib
 from tests.unit.crmd.test_cib_view import Held

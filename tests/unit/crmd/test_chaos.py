@@ -8,10 +8,10 @@ import random
 
 import pytest
 
-from cib.settings import set_property
+from cib.property_requests import set_property
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from heartbeat.messages import Member, Quorum
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, group
 
 RESOURCES = ("a", "b", "c", "d", "e", "f", "i")

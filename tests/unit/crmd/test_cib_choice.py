@@ -2,10 +2,10 @@
 
 import pytest
 
-from cib.replication.history import HistoryPoint, Stamp, start
+from cib.replication.version_history import HistoryPoint, Stamp, start
 from cib.values.version import CibVersion
-from crmd.dc.cib_choice import chosen_member
 from crmd.dc.join import JoinMember, JoinPhase
+from crmd.dc.newest_cib_selection import chosen_member
 from crmd.peer_messages import JoinRequest, Term
 from heartbeat.messages import Member
 from ipc.time_units import Milliseconds

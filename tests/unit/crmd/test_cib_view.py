@@ -2,10 +2,10 @@
 
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.replication import history
-from cib.replication.history import HistoryPoint
+from cib.replication import version_history
+from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
-from cib.typed.status_view import node_states, transient_attributes
+from cib.typed_views.status_view import node_states, transient_attributes
 from crmd.peer_messages import PeerMessageError, Vote, decode, encode
 from crmd.recorded.cib_view import CibView
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceState, ResourceTable
@@ -24,7 +24,7 @@ class Held:
 
     @property
     def point(self) -> HistoryPoint:
-        return history.start(self.document.version, self.document.configuration_digest())
+        return version_history.start(self.document.version, self.document.configuration_digest())
 
     def write(self, requests: list[Request]) -> None:
         apply_requests(self.document, requests)

@@ -5,7 +5,7 @@ import pytest
 from cib.status import is_recorded_failure
 from crmd.messages import CleanupResource
 from manage.actions.failure_cleanup import clean_up_failures
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 

@@ -12,7 +12,7 @@ import pytest
 from msgspec import msgpack
 from msgspec.structs import replace
 
-from cib.access.rights_summary import Part
+from cib.access.user_permission_summary import Part
 from cib.errors import AccessDeniedError, NotFoundError
 from cib.requests import Request
 from crmd.async_client import AsyncClient
@@ -31,7 +31,7 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
-from crmd.requester import Requester
+from crmd.request_origin import Requester
 from crmd.serving.api import MAX_OUTSTANDING, ClientApi
 from crmd.serving.listener import program_at, program_of
 from crmd.serving.subscription import BEHIND_BYTES_MAX

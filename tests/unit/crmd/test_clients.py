@@ -3,7 +3,7 @@
 import pytest
 
 from cib.document import Document
-from cib.replication.history import HistoryPoint, start
+from cib.replication.version_history import HistoryPoint, start
 from crmd.events import ClientAsked, ToClient
 from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership

@@ -3,7 +3,7 @@
 import pytest
 from msgspec import structs
 
-from cib.settings import add_node, set_property
+from cib.property_requests import add_node, set_property
 from crmd.events import FromHeartbeat
 from crmd.messages import (
     ApplyCib,
@@ -20,7 +20,7 @@ from crmd.messages import (
 )
 from heartbeat.messages import NodesEmptying, Quorum, QuorumChanged, Transmit
 from ipc.status_notices import state_topic
-from lab.simulator.stage import SETTINGS, Stage
+from lab.simulator.scripted_cluster import SETTINGS, Stage
 from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, everything_runs_once, running_cluster, three, two
 
 

@@ -2,17 +2,17 @@
 
 import pytest
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 from crmd.controller import Controller
 from crmd.events import ExecutorConnected, ExecutorGone, ToHeartbeat
-from crmd.member.follower import SILENCE_TIMER
+from crmd.member.dc_follower import SILENCE_TIMER
 from crmd.messages import ApplyCib, CibApplied, CleanupResource
 from crmd.states import State
 from heartbeat.messages import ClusterSettings
 from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit
 from tests.unit.crmd.stack import (
     STACK,

@@ -3,9 +3,9 @@
 import pytest
 
 from cib.configuration import node_id
-from cib.typed.status_view import transient_attributes
+from cib.typed_views.status_view import transient_attributes
 from crmd.messages import Done, UpdateAttribute
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import three
 
 

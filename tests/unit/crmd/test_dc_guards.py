@@ -1,11 +1,11 @@
 """The DC acts only on confirmed stops, confirmed fencing and membership that all members have recorded."""
 
 from cib.configuration import node_id
-from cib.typed.status_view import node_states, resource_history
+from cib.typed_views.status_view import node_states, resource_history
 from crmd.messages import UpdateAttribute
 from crmd.peer_messages import NO_TERM, ForwardAnswer, JoinRequest, Offer, Order, Term, decode, encode
 from heartbeat.messages import Transmit
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib, dummy, everything_runs_once, group, running_cluster, three
 
 

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from crmd.messages import Disks
-from crmd.serving import disk_status
-from crmd.serving.disk_status import DiskReader
+from crmd.serving import sbd_drbd_status
+from crmd.serving.sbd_drbd_status import DiskReader
 
 SBD = """#!/bin/sh
 echo "$2" >>"$0.asked"
@@ -40,7 +40,7 @@ def test_software_that_is_not_installed_is_omitted(tmp_path):
 
 @pytest.mark.slow
 def test_hung_disk_is_unreadable_and_queries_share_one_check(tmp_path, monkeypatch):
-    monkeypatch.setattr(disk_status, "ANSWER_S", 2)
+    monkeypatch.setattr(sbd_drbd_status, "ANSWER_S", 2)
     machine(tmp_path, {"etc/default/sbd": 'SBD_DEVICE="/dev/good;/dev/hangs;/dev/gone"', "usr/sbin/sbd": SBD})
     found = {"/dev/good": {"watchdog": 5}, "/dev/hangs": {}, "/dev/gone": {}}
     assert read(tmp_path, 20) == [Disks(number, found) for number in range(20)]

@@ -10,8 +10,8 @@ from cib.document import Document
 from cib.requests import Request, Write
 from crmd.messages import Failed, QueryDevices, TryWrites
 from crmd.serving import dry_runs
-from crmd.serving.query_process import QueryProcesses
 from crmd.serving.remote_node_permissions import authorise_remote_request
+from crmd.serving.xpath_query_process import QueryProcesses
 from ipc.module_command import child_command
 from tests.unit.crmd.stack import cib
 from tests.unit.crmsh.staged import cluster_with

@@ -3,7 +3,7 @@
 from cib.requests import Request
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from manage.actions.failure_cleanup import clean_up_failures
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 

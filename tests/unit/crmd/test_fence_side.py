@@ -4,9 +4,9 @@ import random
 
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.replication.history import start
+from cib.replication.version_history import start
 from cib.requests import Request
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmd.events import ToExecutor
 from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.local_fencer import FencingOrigin, FencingOver, LocalFencer

@@ -3,7 +3,7 @@
 import pytest
 
 from crmd.alerts.remote_node_changes import RemoteWatch
-from crmd.incidents.observations import NodeLost
+from crmd.incidents.input_events import NodeLost
 from tests.unit.crmd.test_incidents import look, mail, watching
 from tests.unit.crmd.test_remote_news import FENCED, documents
 from tests.unit.crmsh.remote_samples import CONNECTED, LOST

@@ -14,7 +14,7 @@ from heartbeat.config.authkeys_editing import CannotChange
 from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
 from heartbeat.daemon.reload import changed_keys
 from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, FilesTaken, SealWith, TakeFiles
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from manage.actions.key_rotation import rotate_key
 from tests.unit.crmd.stack import STACK, cib
 

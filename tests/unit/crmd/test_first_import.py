@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from cib.operations import apply_requests
 from cib.requests import Request
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmd.classic_import.first_import import FirstImport
 from crmd.messages import ApplyCib, CibApplied, ClusterState, Failed
 from ipc.files.node_directories import NodeDirectories

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from cib.typed.status_view import node_history, recorded_agent
+from cib.typed_views.status_view import node_history, recorded_agent
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from crmd.recorded.resource_cleanup import clear_last_failure
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib, dummy
 from tests.unit.crmd.test_changed_parameters import VALUES, change, primitive

@@ -1,7 +1,7 @@
 """A node gets no resources until every member knows that it joined, or while a fence device may still reset it."""
 
-from crmd.dc.admission import Admission
 from crmd.dc.fencing_status import ClusterFencingStatus
+from crmd.dc.node_admission import Admission
 from crmd.dc.outbox import DcOutbox
 from crmd.outbox import SendToMembers, take
 from crmd.peer_messages import FencingHere, Forward, Term

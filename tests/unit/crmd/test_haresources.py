@@ -17,7 +17,7 @@ from crmd.classic_import.haresources import (
     read_haresources,
 )
 from crmd.start_check import main as start_check
-from ipc.text.config_problems import render
+from ipc.text.config_file_errors import render
 
 PATH = Path("/etc/ha.d/haresources")
 

@@ -12,11 +12,11 @@ from crmd.alerts.events import AlertEvent
 from crmd.alerts.health_changes import EVENTS_MAX, HealthChanges
 from crmd.daemon.health_monitor import BUSY_MAX_S, DEMAND_S, PAUSE_MIN_S, HealthMonitor
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthRun
-from crmd.incidents.last_drill import LAST_DRILL
+from crmd.incidents.last_drill_result import LAST_DRILL
 from crmd.messages import ClusterState
-from host.health.publishing import problem_of, published
-from manage.status.background_checks import decode_report, findings_in, not_run
-from manage.status.finding import RISK, WELL, WRONG, Finding
+from host.health.findings_for_clients import problem_of, published
+from manage.status.background_health_results import decode_report, findings_in, not_run
+from manage.status.health_finding import RISK, WELL, WRONG, Finding
 from tests.unit.crmsh.samples import EMPTY
 
 PASSED = Finding.of(WELL, "machines.ok", "passed")

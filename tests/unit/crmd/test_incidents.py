@@ -6,12 +6,12 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cib.typed.changes import OperationRecorded
+from cib.typed_views.change_events import OperationRecorded
 from crmd.alerts.remote_node_changes import FENCED
-from crmd.drill_mark import DrillMark
 from crmd.events import FromHeartbeat, Paused
 from crmd.incidents import storage
-from crmd.incidents.observations import (
+from crmd.incidents.incident_text import describe, step_of
+from crmd.incidents.input_events import (
     DrillChanged,
     FactCollector,
     Fenced,
@@ -23,12 +23,12 @@ from crmd.incidents.observations import (
 from crmd.incidents.outage_detection import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.records import Incident, Outage, Step, merged
 from crmd.incidents.storage import IncidentFiles
-from crmd.incidents.wording import describe, step_of
+from crmd.running_drill_record import DrillMark
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, Quorum, View, ViewInstalled, ViewLost, Welcome
-from lab.soak.soak import compare
+from lab.soak.runner import compare
 from manage.history.incidents import Incidents, availability, describe_incident, format_bounds
 from pengine.causes.incident_events import Code, Occurrence, Result
-from pengine.explain.service_types import Service, ServicePart
+from pengine.explain.availability_types import Service, ServicePart
 from tests.unit.crmd.test_alerts import document
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from cib.requests import Request
 from crmd.messages import ApplyCib
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib
 
 

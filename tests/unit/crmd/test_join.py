@@ -3,11 +3,11 @@
 from msgspec.structs import replace
 
 from cib.document import Document
-from cib.replication import history
+from cib.replication import version_history
 from cib.values.version import CibVersion
 from crmd.dc.join import JOIN_TIMER, UNFENCED_BOUND_MS, Join, JoinPhase
-from crmd.member.accepted_dc import AcceptedDc, OfferVerdict
-from crmd.member.follower import Follower
+from crmd.member.dc_acceptance import AcceptedDc, OfferVerdict
+from crmd.member.dc_follower import Follower
 from crmd.member.local_executor import LocalExecutor
 from crmd.outbox import Outbox, SendToMembers, take
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term
@@ -24,7 +24,7 @@ MEMBERS = (Member("n1", 1), Member("n2", 7), Member("n3", 1))
 
 
 def request(term: Term = TERM) -> JoinRequest:
-    point = history.start(CibVersion(0, 1, 0), "d")
+    point = version_history.start(CibVersion(0, 1, 0), "d")
     return JoinRequest(term, 1, point, None, (), (), None, stopping=False, cold=True)
 
 
@@ -321,7 +321,7 @@ class Nothing:
     """A replica of an empty document."""
 
     document = Document.from_bytes(b'<cib admin_epoch="0" epoch="1" num_updates="0"><configuration/><status/></cib>')
-    point = history.start(CibVersion(0, 1, 0), "d")
+    point = version_history.start(CibVersion(0, 1, 0), "d")
 
 
 def test_executor_exit_warns_only_if_the_node_is_not_leaving() -> None:

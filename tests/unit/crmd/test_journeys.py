@@ -7,15 +7,15 @@ import pytest
 
 from cib import status
 from cib.configuration import node_id
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
-from cib.typed.status_view import resource_history
-from crmd.dc.result_verdict import Judgement
+from cib.typed_views.status_view import resource_history
+from crmd.dc.result_classification import Judgement
 from crmd.dc.results import ResultIntake
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from crmd.recorded.cib_view import CibView
-from lab.simulator.agents import AgentFault
-from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceState, ResourceTable
 from manage.actions.wait_idle import plans_of
 from manage.status.reader import read_status

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cib.typed.changes import (
+from cib.typed_views.change_events import (
     AttributeChanged,
     Change,
     CibAttributesChanged,
@@ -14,10 +14,10 @@ from cib.typed.changes import (
 )
 from cib.values.attribute_names import FailureName, fail_count_name, failures_of, last_failure_name
 from crmd.dc.abort_reasons import abort_for
-from crmd.dc.result_verdict import FailureOffsets, Judgement, judge
+from crmd.dc.result_classification import FailureOffsets, Judgement, judge
 from crmd.dc.transition import Transition
 from crmd.outbox import Outbox
-from crmd.recorded.graph_actions import TransitionKey, operation_of
+from crmd.recorded.transition_actions import TransitionKey, operation_of
 from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from pengine.graph import RSC_OP, Action, Graph, ResourceRef, Synapse

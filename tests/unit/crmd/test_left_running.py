@@ -6,7 +6,7 @@ from cib.configuration import ConfiguredNode, nodes
 from cib.requests import Request
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.messages import ApplyCib, UpdateAttribute
-from crmd.recorded.left_running import (
+from crmd.recorded.resources_left_running import (
     LeftResource,
     LeftRunningMark,
     from_text,

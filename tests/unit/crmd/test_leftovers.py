@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
-from cib.typed.status_view import node_history
+from cib.typed_views.status_view import node_history
 from crmd.messages import ApplyCib, CleanupResource, Done
 from crmd.recorded.resource_cleanup import clear_last_failure
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib, dummy, group
 from tests.unit.crmd.test_cib_view import held, result

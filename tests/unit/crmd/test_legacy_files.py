@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.classic_import.files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
+from crmd.classic_import.input_files import HaCfUnusable, read_ha_cf_in_subprocess, read_plan
 from crmd.classic_import.to_cib import ImportRefused, describe
 
 HA_CF = """# example

@@ -10,10 +10,10 @@ import pytest
 
 from cib.configuration import cluster_options, nodes, resources
 from cib.operations import apply_requests
-from cib.typed.empty_cib import empty_document
-from crmd.classic_import.files import status_reader
+from cib.typed_views.empty_cib import empty_document
 from crmd.classic_import.haresources import parse_haresources
-from crmd.classic_import.plan import ImportPlan
+from crmd.classic_import.import_plan import ImportPlan
+from crmd.classic_import.input_files import status_reader
 from crmd.classic_import.primitives import ScriptPlace, script_finder
 from crmd.classic_import.to_cib import ImportRefused, LegacySettings, describe, plan_import, requests
 from heartbeat.config.cib_import_settings import StonithLine

@@ -2,9 +2,9 @@
 
 import pytest
 
-from cib.settings import set_property
+from cib.property_requests import set_property
 from crmd.messages import ApplyCib, UpdateAttribute
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import two
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from crmd.dc.outbox import DcOutbox, Write
-from crmd.dc.result_verdict import Judgement
+from crmd.dc.result_classification import Judgement
 from crmd.dc.results import ResultIntake
 from crmd.outbox import take
 from lrmd.messages import Finished, ResourceState, ResourceTable

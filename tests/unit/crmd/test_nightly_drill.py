@@ -11,7 +11,7 @@ import pytest
 
 from cib.document import Document
 from crmd.daemon.nightly_drill import NightlyDrill
-from crmd.incidents.last_drill import FILE, Drilled, load_drill_result, save_drill_result
+from crmd.incidents.last_drill_result import FILE, Drilled, load_drill_result, save_drill_result
 from crmd.incidents.storage import NodeIncidents
 from crmd.messages import ClusterState, Output
 from tests.unit.crmd.stack import cib, option

@@ -16,7 +16,7 @@ from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.messages import ApplyCib, CibContent, ClientReply, QueryCib, Subscribe, WaitIdle
 from crmd.serving.api import LARGE_BYTES, MAX_OUTSTANDING
-from crmd.serving.quotas import CONNECTIONS_MAX, OPEN_OF_ONE_MAX, UNREAD_OF_ONE_MAX
+from crmd.serving.client_quotas import CONNECTIONS_MAX, OPEN_OF_ONE_MAX, UNREAD_OF_ONE_MAX
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -132,7 +132,7 @@ def test_user_at_the_connection_limit_is_rejected_and_root_is_unaffected(node: L
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_silent_connections_are_evicted_after_a_delay(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("crmd.serving.quotas.SILENT_S", 0.0)
+    monkeypatch.setattr("crmd.serving.client_quotas.SILENT_S", 0.0)
 
     def body() -> None:
         with holding(node, OF_ONE):

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from cib.configuration import node_id
+from cib.property_requests import add_node, remove_node
 from cib.requests import Request
-from cib.settings import add_node, remove_node
 from crmd import peer_messages
 from crmd.messages import ApplyCib, Done, UpdateAttribute
 from crmd.recorded.node_ids import NodeNumbers
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from manage.actions.nodes import add_node as enter_node
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import STACK, attributes_of, cib, running_cluster
@@ -77,6 +77,6 @@ def test_node_can_be_addressed_by_id() -> None:
 
 
 def test_ids_are_names_while_a_member_runs_the_first_release(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("crmd.member.follower.ABILITIES", (peer_messages.LEFT_RUNNING,))
+    monkeypatch.setattr("crmd.member.dc_follower.ABILITIES", (peer_messages.LEFT_RUNNING,))
     cluster = running_cluster("n1", "n2", cib=cib(*STACK))
     assert ids(cluster) == {"n1": "n1", "n2": "n2"}

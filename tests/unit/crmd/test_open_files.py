@@ -5,8 +5,8 @@ import resource
 
 import pytest
 
+from crmd.serving.client_quotas import CONNECTIONS_MAX
 from crmd.serving.file_descriptor_limit import OTHERS, connections_that_fit, is_shortage
-from crmd.serving.quotas import CONNECTIONS_MAX
 from ipc.log.record import Note
 
 NEEDED = CONNECTIONS_MAX + OTHERS

@@ -1,10 +1,10 @@
 """While another cluster manager runs on any node, Pacekeeper only observes resources."""
 
-from cib.settings import set_node_attribute, set_property
-from cib.values.other_cluster_manager import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
+from cib.property_requests import set_node_attribute, set_property
+from cib.values.other_manager_attribute import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
 from crmd.messages import ApplyCib
 from crmd.recorded.other_cluster_manager import passive_notice, probes_only
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import attributes_of, cib, dummy, running_cluster
 from tests.unit.crmd.test_left_running import action, graph, left_in
 

@@ -11,7 +11,15 @@ import pytest
 from cib.schema import validate
 from cib.store import Store
 from crmd.corosync_conf import PLACED
-from crmd.pacemaker_files import DIRECTORY, REFUSED, SIGNATURE, open_store, restore_originals, take_over, update_mirror
+from crmd.pacemaker_cib_mirror import (
+    DIRECTORY,
+    REFUSED,
+    SIGNATURE,
+    open_store,
+    restore_originals,
+    take_over,
+    update_mirror,
+)
 
 PACEMAKERS = {"cib.xml": b"<theirs/>", "cib.xml.sig": b"0", "cib-0.raw": b"<older/>", "cib.last": b"1"}
 

@@ -2,13 +2,13 @@
 
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.replication.history import start
+from cib.replication.version_history import start
 from cib.requests import Request
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmd.events import ControllerSettings, ToHeartbeat
-from crmd.local_replica import MarkWrite, NodeWrite
-from crmd.member.accepted_dc import OfferVerdict
-from crmd.member.follower import Follower, LetGo
+from crmd.local_cib_replica import MarkWrite, NodeWrite
+from crmd.member.dc_acceptance import OfferVerdict
+from crmd.member.dc_follower import Follower, LetGo
 from crmd.member.local_executor import LocalExecutor
 from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
 from crmd.member.membership import KnownMembership, describe_view

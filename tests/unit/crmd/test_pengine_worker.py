@@ -10,7 +10,7 @@ from cib.document import Document
 from cib.operations import apply_requests
 from cib.patches.patch import Patch
 from cib.requests import Request
-from cib.typed.empty_cib import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmd.daemon.scheduler_process import SchedulerProcess
 from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
 from ipc.log.record import Note

@@ -12,8 +12,8 @@ from cib.document import Document
 from cib.replication.events import Persisted
 from cib.store import Store
 from cib.tree.xml import parse_cib
-from crmd.daemon import persistence
-from crmd.daemon.persistence import BEHIND_S_MAX, Persistence
+from crmd.daemon import cib_persistence
+from crmd.daemon.cib_persistence import BEHIND_S_MAX, Persistence
 from ipc.log.record import Note
 from tests.unit.cib.test_store import Writer, nothing_wrong
 
@@ -137,7 +137,7 @@ def holders(directory: Path) -> list[str]:
 
 
 def test_value_made_secret_is_scrubbed_from_saved_files(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(persistence, "INPUTS_S", 0.01)
+    monkeypatch.setattr(cib_persistence, "INPUTS_S", 0.01)
     cib, inputs = tmp_path / "cib", tmp_path / "pengine"
 
     async def scenario() -> None:
@@ -171,7 +171,7 @@ def test_value_made_secret_is_scrubbed_from_saved_files(tmp_path: Path, monkeypa
 
 
 def test_value_made_secret_twice_is_scrubbed_again(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(persistence, "INPUTS_S", 0.01)
+    monkeypatch.setattr(cib_persistence, "INPUTS_S", 0.01)
 
     async def scenario() -> None:
         bench = Bench(tmp_path)

@@ -7,14 +7,14 @@ import pytest
 from cib.configuration import node_id
 from cib.document import Document
 from cib.requests import Request
-from cib.typed.status_view import transient_attributes
-from cib.typed.transient_node_attributes import may_affect_scheduling
+from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import may_affect_scheduling
 from crmd.events import ClientAsked
 from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, DELETED_MAX, PrivateAttributes, limit_error
 from crmd.messages import ApplyCib, Done, Failed, PrivateValues, QueryPrivate, UpdateAttribute
 from ipc import exit_codes
-from lab.simulator.earlier_members import earlier_members
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
+from tests.simulation.earlier_members import earlier_members
 from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, option, running_cluster, three
 
 NUMBERS = itertools.count(1)

@@ -2,9 +2,9 @@
 
 import pytest
 
-from cib.settings import set_property
+from cib.property_requests import set_property
 from crmd.messages import ApplyCib
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three
 
 STICKY = '<meta_attributes id="m"><nvpair id="s" name="resource-stickiness" value="100"/></meta_attributes>'

@@ -16,10 +16,10 @@ from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
 from crmd.messages import ApplyCib, CibContent, ClientReply, ClientRequest, Done, Failed, QueryCib, QueryNode
-from crmd.requester import Requester
+from crmd.request_origin import Requester
 from crmd.serving import api as client_api
 from crmd.serving.api import ClientApi
-from crmd.serving.query_process import QueryLimitExceeded, QueryProcesses
+from crmd.serving.xpath_query_process import QueryLimitExceeded, QueryProcesses
 from crmd.wire import decode_reply, encode
 from ipc.transport import unix_sockets
 
@@ -126,7 +126,7 @@ async def reply(connection: unix_sockets.Connection, request: ClientRequest) -> 
 @pytest.mark.slow
 def test_slow_query_does_not_block_other_clients(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_api, "QueryProcesses", partial(QueryProcesses, processor_s_max=2.0))
-    monkeypatch.setattr("crmd.serving.query_process.ELAPSED_S_MAX", 900.0)
+    monkeypatch.setattr("crmd.serving.xpath_query_process.ELAPSED_S_MAX", 900.0)
     node = Node(tmp_path)
 
     async def scenario(connect: Callable[[], Awaitable[unix_sockets.Connection]]) -> None:

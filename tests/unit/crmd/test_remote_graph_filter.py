@@ -2,9 +2,9 @@
 
 import pytest
 
-from crmd.dc.remote import containers
-from crmd.dc.remote.graph_filter import without_blocked
+from crmd.dc.remote import bundle_node_mapping
 from crmd.dc.remote.states import ALL_RESOURCES, Block, Restriction
+from crmd.dc.remote.transition_filter import without_blocked
 from crmd.peer_messages import Order
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, OrderStamp, ResourceState, ResourceTable
 from pengine.graph import CRM_EVENT, RSC_OP, Action, Graph, ResourceRef, Synapse
@@ -79,12 +79,12 @@ def test_a_probe_that_the_connection_needs_is_allowed():
 
 def test_result_from_a_container_is_attributed_to_its_bundle_node():
     start = Operation("db", AGENT, "start", 0, 1000, {})
-    inside = containers.for_host(Order(OrderStamp(1, 1, "n1", 1), start), "pg-0", "pg-podman-0").operation
+    inside = bundle_node_mapping.for_host(Order(OrderStamp(1, 1, "n1", 1), start), "pg-0", "pg-podman-0").operation
     assert (inside.resource, inside.container, inside.secrets_of) == ("db@pg-0", "pg-podman-0", "db")
     results = [Finished(0, 1, each, None, 0, OperationStatus.DONE, "", "", 1, 1, 0, 0) for each in (start, inside)]
     states = tuple(ResourceState(each.operation.resource, AGENT, (each,), (), (), unknown=False) for each in results)
 
-    parts = containers.by_node("n1", ResourceTable(states, (), None), results, (inside,))
+    parts = bundle_node_mapping.by_node("n1", ResourceTable(states, (), None), results, (inside,))
 
     assert {node: part.container for node, part in parts.items()} == {"n1": "", "pg-0": "pg-podman-0"}
     for part in parts.values():

@@ -6,7 +6,7 @@ from cib.document import Document
 from cib.patchset import diff
 from crmd.alerts.event_detection import AlertWatch
 from crmd.events import CibPatched, CibReplaced, ExecutorGone, FromExecutor, FromHeartbeat, FromLink, Link
-from crmd.incidents.observations import FactCollector, NodeJoined, NodeLost
+from crmd.incidents.input_events import FactCollector, NodeJoined, NodeLost
 from crmd.peer_messages import Results
 from heartbeat.messages import NO_QUORUM, Member, View, ViewInstalled
 from manage.history.incidents import describe_incident

@@ -3,8 +3,8 @@
 import pytest
 
 from cib.access.acls import EXEMPT
-from crmd.remote_access import limits as remote_limits
-from crmd.remote_access.limits import (
+from crmd.remote_access import login_limits as remote_limits
+from crmd.remote_access.login_limits import (
     CONNECTIONS_MAX,
     OF_ONE_USER_MAX,
     UNAUTHENTICATED_MAX,

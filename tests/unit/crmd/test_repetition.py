@@ -2,7 +2,7 @@
 
 from crmd.dc.transition_backoff import FREE_IN_VAIN
 from crmd.messages import UpdateAttribute
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, option, running_cluster, three, two
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from cib.settings import set_property
-from cib.typed.status_view import node_states
+from cib.property_requests import set_property
+from cib.typed_views.status_view import node_states
 from crmd.messages import ApplyCib, Done, Fence, FenceHistory, UpdateAttribute
-from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, Stage
 from tests.unit.crmd.stack import STACK, cib, everything_runs_once, running_cluster, three, two
 
 

@@ -1,7 +1,7 @@
 """Delayed results never overwrite newer entries in the operation history."""
 
 from cib.document import Document
-from cib.replication.history import HistoryPoint, start
+from cib.replication.version_history import HistoryPoint, start
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.operation_history import history_slot, newest_calls, recordable_results, unknown_resources
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OperationStatus, ResourceState, ResourceTable

@@ -4,8 +4,7 @@ import asyncio
 
 import pytest
 
-from crmd.serving.fair_semaphore import FairSemaphore
-from crmd.serving.quotas import (
+from crmd.serving.client_quotas import (
     CONNECTIONS_MAX,
     OPEN_OF_ONE_MAX,
     SILENT_S,
@@ -15,6 +14,7 @@ from crmd.serving.quotas import (
     QuotaExceeded,
     UserQuotas,
 )
+from crmd.serving.fair_semaphore import FairSemaphore
 
 OF_ONE, OF_LIMITED = CONNECTIONS_MAX // 8, CONNECTIONS_MAX * 3 // 4
 

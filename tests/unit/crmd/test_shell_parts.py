@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from cib.replication.background_work import BackgroundResult, DocumentRead, Examine, Examined, ReadDocument
+from cib.replication.background_validation import BackgroundResult, DocumentRead, Examine, Examined, ReadDocument
 from cib.values.parameter_digests import FEATURE_SET
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
+from crmd.daemon.cib_validation_thread import ValidationThread
 from crmd.daemon.reconnecting_client import ReconnectingClient
 from crmd.daemon.scheduler_input_files import InputFiles, as_input
-from crmd.daemon.validation_thread import ValidationThread
 from crmd.log import NoteLog
 from ipc.log.record import Note
 

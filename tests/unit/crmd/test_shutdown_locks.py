@@ -3,10 +3,10 @@
 import pytest
 
 from cib.configuration import node_id
-from cib.typed.status_view import shutdown_locks
+from cib.typed_views.status_view import shutdown_locks
 from crmd.messages import CleanupResource, ConfirmFenced
-from lab.simulator.stage import DEVICE, Stage
-from manage.status.options import ShowOptions
+from lab.simulator.scripted_cluster import DEVICE, Stage
+from manage.status.display_options import ShowOptions
 from manage.status.reader import status_of
 from manage.status.text import render_text
 from tests.transcripts.pengine.test_transcripts import play

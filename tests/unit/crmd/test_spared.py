@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from cib.replication.history import start
+from cib.replication.version_history import start
 from cib.values.version import CibVersion
 from crmd.dc.join import JoinMember, JoinPhase
-from crmd.dc.quarantine import lost_idle_nodes
+from crmd.dc.node_quarantine import lost_idle_nodes
 from crmd.peer_messages import NO_TERM, JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
 from heartbeat.messages import Member

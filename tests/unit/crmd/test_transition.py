@@ -3,7 +3,7 @@
 from crmd.dc.in_flight_load import Load
 from crmd.dc.transition import ACTION_TIMER, Completed, Fire, Progress, Transition
 from crmd.outbox import Outbox, take
-from crmd.recorded.graph_actions import NODE_JOBS_MAX
+from crmd.recorded.transition_actions import NODE_JOBS_MAX
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
 from pengine.graph import CRM_EVENT, PSEUDO_EVENT, RSC_OP, Action, Busy, Graph, ResourceRef, Synapse

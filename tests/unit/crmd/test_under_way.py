@@ -3,9 +3,9 @@
 import pytest
 
 from cib.configuration import node_id
-from cib.typed.status_view import HistoryEntryView, resource_history
+from cib.typed_views.status_view import HistoryEntryView, resource_history
 from crmd.messages import UpdateAttribute
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OperationStatus
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, two
 

@@ -2,7 +2,7 @@
 
 from unittest.mock import Mock
 
-from crmd.dc.remote.routes import Routes
+from crmd.dc.remote.action_routing import Routes
 from crmd.member.remote_connections import Connections
 
 

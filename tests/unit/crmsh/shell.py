@@ -6,10 +6,10 @@ import io
 from dataclasses import dataclass
 from pathlib import Path
 
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 
 
 @dataclass(frozen=True, slots=True)

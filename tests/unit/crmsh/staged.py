@@ -29,12 +29,12 @@ from crmd.messages import (
 )
 from crmd.serving import dry_runs
 from crmd.wire import decode_request, encode
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from ipc import exit_codes
-from lab.simulator.stage import Stage
-from manage.backend import LiveBackend
+from lab.simulator.scripted_cluster import Stage
+from manage.cib_backend import LiveBackend
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import cib
 

@@ -9,7 +9,7 @@ import pytest
 from cib.configuration import nodes
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.values.other_cluster_manager import OTHER_MANAGER, from_text
+from cib.values.other_manager_attribute import OTHER_MANAGER, from_text
 from crmsh.levels.confirmations import require_live_cib
 from crmsh.shell.dry_run_backend import DryRunBackend
 from heartbeat.config.ha_cf import parse_ha_cf
@@ -19,13 +19,13 @@ from host.adoption.config_conversion import our_authkeys, our_cib, our_ha_cf
 from host.adoption.corosync_conf import read_corosync_conf
 from host.adoption.from_pacemaker import configuration_for_pacemaker
 from host.adoption.preflight import Sbd, objections
+from host.joining.config_file_transfer import FROM_PACEMAKER
 from host.joining.messages import File, Interface
-from host.joining.node_files import FROM_PACEMAKER
 from ipc.access.secret_files import read_secret
 from ipc.files.node_directories import NodeDirectories
 from lrmd.systemd import drop_in
-from manage.backend import BackendError
-from manage.common.failure import Failure
+from manage.cib_backend import BackendError
+from manage.common.tool_error import Failure
 from manage.configuration.verify import verify_cib
 from manage.tickets import change, tickets
 
@@ -201,8 +201,8 @@ def test_failed_adoption_leaves_pacemaker_running(tmp_path, monkeypatch):
         raise Failure(1, "there is no room")
 
     monkeypatch.setattr(from_pacemaker.system_setup, "claim", fail)
-    monkeypatch.setattr(from_pacemaker.node_service, "stop", lambda: None)
-    monkeypatch.setattr(from_pacemaker.node_service, "enable", lambda wanted=True: True)
+    monkeypatch.setattr(from_pacemaker.node_service_control, "stop", lambda: None)
+    monkeypatch.setattr(from_pacemaker.node_service_control, "enable", lambda wanted=True: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     before = from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "corosync.conf"), b"k" * 256, theirs())
     with pytest.raises(Failure, match="no room"):

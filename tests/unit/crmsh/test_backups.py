@@ -15,28 +15,28 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from crmsh.levels import cluster_backup
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.crypto.datagram_auth import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from host.backups import archive, creation, restoring, surviving_nodes
+from host.backups import archive, creation, restoring, running_node_detection
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
 from host.backups.restore_plan import plan_restore
 from host.corosync.node_list import new_conf, with_node
 from host.install import compatibility_units
-from host.joining import member_client, node_service
+from host.joining import new_node_client, node_service_control
+from host.joining.config_file_transfer import JoinFiles
 from host.joining.messages import Interface, Machine
-from host.joining.node_files import JoinFiles
 from ipc.files.node_directories import NodeDirectories
-from manage.backend import BackendError, FileBackend
-from manage.common.failure import Failure
-from manage.configuration.plan import plan_of
+from manage.cib_backend import BackendError, FileBackend
+from manage.common.tool_error import Failure
+from manage.configuration.predicted_actions import plan_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers import apply
-from manage.importers.formats import propose
+from manage.importers.format_detection import propose
 from manage.importers.proposal import Source
 
 HERE = os.uname().nodename
@@ -108,12 +108,12 @@ def old(tmp_path: Path) -> Path:
 def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Nothing is started or stopped on this machine; the list says what would have been."""
     done: list[str] = []
-    monkeypatch.setattr(node_service, "start", lambda: done.append("start"))
-    monkeypatch.setattr(node_service, "stop", lambda: done.append("stop"))
-    monkeypatch.setattr(node_service, "run_program", lambda command: done.append(" ".join(command)))
-    monkeypatch.setattr(member_client, "release_unit", lambda: None)
-    monkeypatch.setattr(restoring.processes, "stop", lambda: done.append("stop corosync"))
-    monkeypatch.setattr(restoring.processes, "sync_qdevice", lambda: None)
+    monkeypatch.setattr(node_service_control, "start", lambda: done.append("start"))
+    monkeypatch.setattr(node_service_control, "stop", lambda: done.append("stop"))
+    monkeypatch.setattr(node_service_control, "run_program", lambda command: done.append(" ".join(command)))
+    monkeypatch.setattr(new_node_client, "release_unit", lambda: None)
+    monkeypatch.setattr(restoring.service_control, "stop", lambda: done.append("stop corosync"))
+    monkeypatch.setattr(restoring.service_control, "sync_qdevice", lambda: None)
     return done
 
 
@@ -150,7 +150,7 @@ def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: 
         assert (old / "etc/ha.d/authkeys").read_bytes() == KEYS
         raise Failure(1, "it does not start")
 
-    monkeypatch.setattr(node_service, "start", fail)
+    monkeypatch.setattr(node_service_control, "start", fail)
     with pytest.raises(Failure, match="it does not start"):
         restoring.restore(node.files, SMALL.origin, directories(old), print, old)
     assert (files_of(old), sorted(old.rglob("*"))) == before
@@ -337,7 +337,7 @@ def test_restore_is_refused_while_a_node_of_the_same_name_is_running(
     namesake = Member(HERE, 1)
     beat = msgspec.msgpack.encode(Heartbeat(namesake, 1, "active", None, 0, 0, 0, (), True, "up"))
     datagram = DatagramSealer(plan_restore(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)
-    open_links = surviving_nodes.open_links
+    open_links = running_node_detection.open_links
 
     def with_a_heartbeat(*arguments):
         links = open_links(*arguments)
@@ -346,8 +346,8 @@ def test_restore_is_refused_while_a_node_of_the_same_name_is_running(
             sender.sendto(datagram, ("127.0.0.1", port))
         return links
 
-    monkeypatch.setattr(surviving_nodes, "open_links", with_a_heartbeat)
-    monkeypatch.setattr(surviving_nodes, "_BEATS", 50)
+    monkeypatch.setattr(running_node_detection, "open_links", with_a_heartbeat)
+    monkeypatch.setattr(running_node_detection, "_BEATS", 50)
     before = files_of(old)
     done, said = crm(f"cluster restore {force} {tmp_path}/file")
     assert (done, f"another machine named {HERE} is running" in said, files_of(old)) == (False, True, before)

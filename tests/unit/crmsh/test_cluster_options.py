@@ -6,8 +6,8 @@ import pytest
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
-from cib.catalogue.setting import Setting
 from cib.catalogue.value_checks import problem
 from cib.tree.xml import children, descendants, parse_xml
 from crmsh.tools import crm_attribute

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.work import calls_of
 

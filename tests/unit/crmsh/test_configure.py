@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from cib.tree.xml import parse_xml
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.configuration.commit import Conflict, rebased
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.console_service import enable_others
-from crmsh.levels.framework import CommandError, ShellSession
-from manage.backend import FileBackend
 from manage.certificates import issue_for_browsers, make_ca
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

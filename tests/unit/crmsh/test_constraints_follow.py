@@ -11,8 +11,8 @@ import pytest
 from console.drafts.text_editing import replace_from_text
 from crmsh.tools import crm_resource, crm_verify
 from host.health.runner import examine
-from manage.backend import FileBackend
-from manage.configuration.plan import plan_of
+from manage.cib_backend import FileBackend
+from manage.configuration.predicted_actions import plan_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line
 from tests.unit.crmsh.shell import Ran, run

@@ -13,7 +13,7 @@ import pytest
 from crmd.client import Client
 from crmd.messages import ClusterState, FenceRecord
 from crmsh.tools import crm_mon
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.status.pending_actions import describe_pending
 from manage.status.reader import read_status
 from stonith.messages import FencingState

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents import agent_process, metadata
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.configuration.verify import verify_cib
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from host.health.runner import examine
-from manage.backend import FileBackend
-from manage.configuration.plan import destinations_of
-from manage.status.finding import Finding
+from manage.cib_backend import FileBackend
+from manage.configuration.predicted_actions import destinations_of
+from manage.status.health_finding import Finding
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

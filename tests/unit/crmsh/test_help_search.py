@@ -9,12 +9,12 @@ import sys
 import pytest
 
 from crmsh.help import user_manual
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.help import help_for, named_page, search_entries, show_help
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from manage.backend import FileBackend
-from manage.common.failure import Failure
+from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
 
 UPGRADE = """\
 # Upgrading

@@ -12,12 +12,12 @@ import pytest
 from crmsh.help.program_usage import PROGRAMS, program_help
 from crmsh.help.texts import DIRECTORY, TOPICS, command_details, line_page, message_entries, topic_page
 from crmsh.invocation.line_wrapping import fitted
+from crmsh.levels.command_framework import CHANGE_OPTIONS
 from crmsh.levels.command_lookup import find
-from crmsh.levels.framework import CHANGE_OPTIONS
 from crmsh.levels.help import command_description, command_help, levels_below, named_page, object_help
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.language.keywords import USAGES
 from manage.language.parse import parse_line
 from manage.language.word_splitting import quote

@@ -5,7 +5,7 @@ import pytest
 from crmsh.invocation import bundle_restrictions
 from crmsh.tools import attrd_updater, cibadmin, crm_attribute, crm_mon, crm_node, crm_resource
 from ipc.bundle_mounts import ASKER_VARIABLE
-from lrmd.containers.mounted_directory import TOOLS
+from lrmd.containers.shared_tool_directory import TOOLS
 from manage.common.option_parser import parse
 
 MAINS = {

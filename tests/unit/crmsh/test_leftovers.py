@@ -11,7 +11,7 @@ from crmd.messages import Done
 from crmsh.tools import crm_node, crm_resource
 from ipc import exit_codes
 from manage.actions.cleanup_targets import check_resource, clean_up, cleanup_scope
-from manage.actions.editing import ActionError
+from manage.actions.edit_configuration import ActionError
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.health import findings
 from manage.status.model import FencingView

@@ -11,11 +11,11 @@ import pytest
 
 from cib.tree.xml import parse_xml
 from crmd.client import Client
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from manage.backend import FileBackend
-from manage.configuration.removed_while_running import removed_running_primitives
+from manage.cib_backend import FileBackend
+from manage.configuration.running_resource_removal import removed_running_primitives
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
 

@@ -9,14 +9,14 @@ from typing import cast
 import pytest
 
 from cib.replication.events import Persist
-from cib.replication.history import extend
+from cib.replication.version_history import extend
 from cib.store import Store
 from crmd.client import Client
 from crmd.messages import Divergence
-from crmsh.levels.framework import level_below
+from crmsh.levels.command_framework import level_below
 from crmsh.levels.root import LEVEL
 from ipc.files.node_directories import STATE_VARIABLE
-from manage.backend import FileBackend, LiveBackend
+from manage.cib_backend import FileBackend, LiveBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

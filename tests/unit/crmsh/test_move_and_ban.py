@@ -11,11 +11,11 @@ from typing import ClassVar
 import pytest
 
 from crmd.messages import Done
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.tools import crm_resource
-from manage.actions.editing import ActionError, edit
+from manage.actions.edit_configuration import ActionError, edit
 from manage.actions.move_and_ban import Constrained, ban_from_node, check_move, finish_move, move
 from manage.actions.move_constraints import ban, lifetime_end
 from manage.configuration.working_copy import WorkingCopy

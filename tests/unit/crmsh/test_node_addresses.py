@@ -5,12 +5,12 @@ from unittest.mock import Mock
 
 import pytest
 
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.configure_commit import commit
 from crmsh.levels.configure_import import import_files
-from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.messages import LinkStatus
-from manage.actions.node_commands import ClusterTransportUnavailable
-from manage.backend import FileBackend
+from manage.actions.run_on_nodes import ClusterTransportUnavailable
+from manage.cib_backend import FileBackend
 from manage.configuration import node_addresses
 from manage.importers.apply import apply_proposal
 from manage.importers.proposal import Proposal

@@ -10,10 +10,10 @@ from lxml import etree
 from crmsh.tools.crm_resource import main as crm_resource
 from crmsh.tools.crm_simulate import main as crm_simulate
 from manage.common.xml_result import XmlTag
-from manage.configuration.plan import explanation_of, plan_of
+from manage.configuration.predicted_actions import explanation_of, plan_of
 from manage.configuration.verify import verify_cib
+from manage.status.display_options import ShowOptions
 from manage.status.health import findings
-from manage.status.options import ShowOptions
 from manage.status.reader import read_status
 from manage.status.text import render_text
 from manage.status.xml_output import add_status

@@ -8,10 +8,10 @@ import pytest
 from lxml import etree
 
 from bench.generated import cluster, without
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 
 RESOURCES = 40
 LOOKING = (

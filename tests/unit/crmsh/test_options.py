@@ -13,14 +13,14 @@ import pytest
 
 from crmd.client import Client
 from crmsh.invocation.preferences import PREFERENCES, checked, load
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.configure import enter_line
 from crmsh.levels.configure_commit import report_problems
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from ipc import exit_codes
-from manage.backend import FileBackend, LiveBackend
+from manage.cib_backend import FileBackend, LiveBackend
 from manage.common.option_parser import UsageError, named_values
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -14,14 +14,14 @@ import pytest
 
 from crmsh.invocation.tool_runner import Tool
 from crmsh.invocation.tool_runner import run as run_tool
+from crmsh.levels.command_framework import level_below
 from crmsh.levels.dry_run import _ON_MACHINES, _WRITING
-from crmsh.levels.framework import level_below
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from crmsh.tools import crm_attribute, crm_mon, crm_resource, crm_simulate
-from manage.actions.editing import ActionError
-from manage.actions.restarting import restart, restart_on
-from manage.backend import FileBackend
+from manage.actions.edit_configuration import ActionError
+from manage.actions.resource_restart import restart, restart_on
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.shell import run
 from tests.unit.crmsh.test_constraints_follow import CLUSTER
 

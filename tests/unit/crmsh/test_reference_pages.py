@@ -11,7 +11,7 @@ import pytest
 from crmsh.help.program_usage import program_help
 from crmsh.shell.manual import write_pages
 from docs import make_reference
-from heartbeat.config.reference import DIRECTIVES
+from heartbeat.config.ha_cf_reference import DIRECTIVES
 from host.commands import COMMANDS, HOST_COMMANDS
 from ipc import exit_codes
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from crmsh.levels.framework import Level, level_below
+from crmsh.levels.command_framework import Level, level_below
 from crmsh.levels.root import LEVEL
 from host.commands import COMMANDS
 from tests.run import ROOT

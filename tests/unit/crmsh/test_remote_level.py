@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from crmd.remote_access.credential_files import CA, SERVER, USERS, client_context, server_context, users_of
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.remote_administration import password
-from manage.backend import FileBackend
 from manage.certificates import fingerprint, issue, make_ca
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

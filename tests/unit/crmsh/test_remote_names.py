@@ -6,11 +6,11 @@ import pytest
 
 from cib.configuration import voters
 from cib.document import Document
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from crmsh.tools import crm_attribute, crm_resource
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy

@@ -16,13 +16,13 @@ import pytest
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_digest
 from crmsh.shell.report_arguments import read_request
 from ipc.log.record import Note
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.history.log_entry import LogEntry
+from manage.history.log_locations import unpack
 from manage.history.scheduler_inputs import saved_input
 from manage.history.scheduler_replay import SchedulerReplay
-from manage.history.source import unpack
 from manage.report.log_analysis import LogAnalysis
-from manage.report.masking import Masking
+from manage.report.secret_masking import Masking
 from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
 from tests.unit.crmsh.samples import TWO_NODES

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from crmsh.levels import agent_commands
-from crmsh.levels.framework import CommandError
-from manage.actions.node_commands import NodeResult
+from crmsh.levels.command_framework import CommandError
+from manage.actions.run_on_nodes import NodeResult
 
 SESSION = SimpleNamespace(copy=SimpleNamespace(names=lambda *_: ["db"], base=None), out=lambda _: None)
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from crmsh.levels import sbd as level
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from manage.actions import sbd
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from stonith.sbd import read_settings
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES

@@ -11,7 +11,7 @@ import pytest
 from cib.tree.xml import parse_xml
 from crmsh.tools import crm_mon
 from crmsh.tools.crm_mon import coloured
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.status.fencing_text import fencing_line
 from manage.status.model import FencingView
 from manage.status.operation_text import failure_line

@@ -10,14 +10,14 @@ import pytest
 
 from cib.document import Document
 from cib.replication.events import Persist
-from cib.replication.history import extend
+from cib.replication.version_history import extend
 from cib.store import Store
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.crm import main
 from ipc.files.node_directories import STATE_VARIABLE
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

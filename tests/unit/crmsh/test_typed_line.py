@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.interactive import BackgroundMetadataCache, SecretFilteringHistory
-from crmsh.shell.line_hints import LINES_MAX, hint_for, spans
+from crmsh.shell.syntax_hints import LINES_MAX, hint_for, spans
 from manage.agents.metadata import AgentMetadata
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 
 

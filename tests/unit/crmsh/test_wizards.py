@@ -14,12 +14,12 @@ from cib.tree.xml import to_line
 from crmd.classic_import.haresources import parse_haresources
 from crmd.classic_import.to_cib import LegacySettings, plan_import
 from crmd.recorded.fencer_adapter import devices_of
-from crmsh.levels.framework import ShellSession
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.levels.wizards import run as run_wizard
 from crmsh.shell.completion import complete_line
 from ipc.system import linux_distribution
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy

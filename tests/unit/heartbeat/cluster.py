@@ -36,6 +36,7 @@ from heartbeat.messages import (
 )
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Packet
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.supervision.events import (
     ChildAttached,
     EndHeartbeat,
@@ -48,7 +49,6 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
-from heartbeat.timing import Timing
 from ipc.supervision import ExecutorState, StopEverything
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired

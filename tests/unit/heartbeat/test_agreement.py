@@ -3,8 +3,8 @@
 from heartbeat.events import DurableState, Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Packet, Propose, Refuse, ViewId, Withdraw
-from heartbeat.views.agreement import Agreed, Agreement, RoundFailed
 from heartbeat.views.durable_state import RESERVE, DurableStateTracker
+from heartbeat.views.membership_agreement import Agreed, Agreement, RoundFailed
 from ipc.time_units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")

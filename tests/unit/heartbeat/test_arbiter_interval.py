@@ -2,7 +2,7 @@
 
 import pytest
 
-from heartbeat.timing import Timing
+from heartbeat.protocol_timeouts import Timing
 from tests.unit.heartbeat.pair import TIES, Pair
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from heartbeat.config.authkeys import Key, check_permissions, parse_authkeys, read_authkeys
-from ipc.text.config_problems import render
+from ipc.text.config_file_errors import render
 
 PATH = Path("/etc/ha.d/authkeys")
 

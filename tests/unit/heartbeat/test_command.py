@@ -15,7 +15,7 @@ import pytest
 from heartbeat import command
 from heartbeat.command import render_status
 from heartbeat.messages import LinkStatus, Member, Quorum, QuorumBasis, Status, View
-from ipc.access.permission_denied import NotPermitted
+from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.framing import encode_frame
 

@@ -10,7 +10,7 @@ from heartbeat.daemon.control_socket import ControlEvent, ControlSocket
 from heartbeat.messages import Quorum, Status, StatusQuery, StopNode
 from heartbeat.supervision.events import ChildAttached, ChildDetached, StopNodeAsked
 from ipc.access.peer_credentials import Credentials
-from ipc.access.permission_denied import NotPermitted
+from ipc.access.permission_denied_reply import NotPermitted
 from ipc.access.permission_table import ClientCategory
 from ipc.log.record import Note
 from ipc.supervision import Attach

@@ -6,9 +6,9 @@ import pytest
 
 from heartbeat.config import ha_cf_directives as parser
 from heartbeat.config.ha_cf import parse_ha_cf
+from heartbeat.config.ha_cf_reference import DIRECTIVES, IGNORED_SECTION
 from heartbeat.config.log_destinations import facility_of, logfile_of
-from heartbeat.config.reference import DIRECTIVES, IGNORED_SECTION
-from heartbeat.realtime import PRIORITY_DEFAULT
+from heartbeat.realtime_scheduling import PRIORITY_DEFAULT
 from host.joining import initial_config
 from ipc.files.node_directories import NodeDirectories
 

@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from heartbeat.events import Persist
-from heartbeat.views.agreement import Agreement
 from heartbeat.views.durable_state import DurableStateTracker
 from heartbeat.views.membership import Membership
+from heartbeat.views.membership_agreement import Agreement
 from tests.seeds import FULL
 from tests.unit.heartbeat.faults import live_through
 

@@ -11,7 +11,7 @@ from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_h
 from heartbeat.config.ha_cf_editing import without_node
 from heartbeat.config.links import ArbiterAddress, Bcast, Mcast, Ucast
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
-from ipc.text.config_problems import render
+from ipc.text.config_file_errors import render
 
 PATH = Path("/etc/ha.d/ha.cf")
 MINIMUM = "auto_failback on\nbcast eth0\nnode node1 node2\n"

@@ -5,17 +5,17 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.addresses import OwnAddress, best_local_ipv6_addresses
 from heartbeat.config.cluster_wide_settings import cluster_wide_values
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, without_node
 from heartbeat.config.links import Mcast, Ucast
+from heartbeat.ip_addresses import OwnAddress, best_local_ipv6_addresses
 from heartbeat.network import links
 from heartbeat.network.links import LinkError, plan_links
 from heartbeat.network.rejected_packets import Refusals
 from heartbeat.preflight_checks import CheckedFiles, check_files
 from ipc.files.node_directories import NodeDirectories
-from ipc.text.config_problems import render
+from ipc.text.config_file_errors import render
 from ipc.time_units import Milliseconds
 
 HEAD = "auto_failback on\nnode n1 n2\n"

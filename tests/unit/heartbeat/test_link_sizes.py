@@ -11,8 +11,8 @@ from heartbeat.command import render_status
 from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramSealer
 from heartbeat.file_changes import NarrowPath
 from heartbeat.messages import NO_QUORUM, LinkStatus, Member, Status
-from heartbeat.network.link_buffers import ROUNDS, fit_buffers, round_bytes
 from heartbeat.network.link_mtu import FORGOTTEN_AFTER, HURRY, REPORTED_PATHS_MAX, ROUND_MS, LinkSizes, round_ms
+from heartbeat.network.socket_buffer_sizes import ROUNDS, fit_buffers, round_bytes
 from heartbeat.packets import Heartbeat, SizeReport, ViewId
 from ipc.time_units import Milliseconds
 from tests.unit.heartbeat.test_seal import keys

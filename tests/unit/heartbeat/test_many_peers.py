@@ -12,7 +12,7 @@ from heartbeat.messages import Member
 from heartbeat.network.link_manager import LinkManager
 from heartbeat.network.packet_reader import PacketReader
 from heartbeat.packets import SizeProbe
-from heartbeat.timing import Timing
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.views.heartbeat_sender import AdvertisedState, Announcer, HeartbeatExtras
 from heartbeat.views.membership import BOUND_TIMER
 from tests.unit.heartbeat.cluster import Cluster

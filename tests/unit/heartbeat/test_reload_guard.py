@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from crmd.messages import NodeFiles
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.crypto.key_wrapping import WrappingKeyPair
-from heartbeat.daemon import base_daemon, reload_guard
+from heartbeat.daemon import base_daemon, reload_safety_check
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.native_stack import HeartbeatDaemon
 from heartbeat.daemon.reload import ActiveConfig, prepare_reload
@@ -19,7 +19,7 @@ from heartbeat.events import DurableState
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.network.links import LastHeard, plan_links
 from heartbeat.preflight_checks import check_files
-from heartbeat.realtime import boot_clock
+from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.node_directories import NodeDirectories
 from tests.unit.heartbeat.test_alike import member, told
 from tests.unit.heartbeat.test_daemon import free_port
@@ -57,7 +57,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
     answer = asyncio.run(reload())
     log.close()
     assert answer.ok == bool(applied)
-    assert answer.ok or reload_guard.OVERRIDE in answer.problems
+    assert answer.ok or reload_safety_check.OVERRIDE in answer.problems
     return answer.ok
 
 
@@ -77,7 +77,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
 )
 def test_keys_are_applied_only_if_the_peer_stays_connected(tmp_path, monkeypatch, old, new, peer, is_safe):
     trials = {"n2": FilesTaken(0, True, keys=shown(new), keys_in_force=shown(peer))} if peer else {}
-    monkeypatch.setattr(reload_guard, "member_trials", lambda _: trials)
+    monkeypatch.setattr(reload_safety_check, "member_trials", lambda _: trials)
     assert is_applied(tmp_path, old, new) == is_safe
 
 

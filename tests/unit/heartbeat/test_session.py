@@ -6,7 +6,7 @@ from collections import deque
 import pytest
 
 from heartbeat.messages import Delivered, Member, View
-from heartbeat.session.chunks import WINDOW_BYTES, OutboundStream
+from heartbeat.session.message_chunks import WINDOW_BYTES, OutboundStream
 from heartbeat.session.messages import (
     Ack,
     Chunk,

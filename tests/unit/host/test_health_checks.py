@@ -10,16 +10,16 @@ from cib.document import Document
 from crmd.messages import Divergence
 from heartbeat.file_changes import Stall, WatchdogNow
 from host.health.assessment import A_FILE, about_divergences
-from host.health.fencing_state import about_last_test
+from host.health.fence_test_findings import about_last_test
+from host.health.findings_for_clients import published
 from host.health.node_consistency import about_stalls, compare
-from host.health.publishing import published
 from ipc.status_notices import OTHER, Topic
 from manage.actions.fence_device_checks import FencingTest
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
-from manage.status.checks import check_results
 from manage.status.controller_status import ControllerStatus
-from manage.status.finding import REMEMBERED_S, UNSEEN, WRONG, Finding
 from manage.status.health import findings
+from manage.status.health_check_results import check_results
+from manage.status.health_finding import REMEMBERED_S, UNSEEN, WRONG, Finding
 from manage.status.service_status import read_status_with_services
 from stonith.messages import DeviceAnswer
 from tests.unit.console.clusters import WELL

@@ -8,13 +8,13 @@ import pytest
 
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
-from cib.values.other_cluster_manager import OTHER_MANAGER
-from crmd.classic_import.files import read_plan
+from cib.values.other_manager_attribute import OTHER_MANAGER
+from crmd.classic_import.input_files import read_plan
 from heartbeat.config.ha_cf import parse_ha_cf
 from host.adoption import from_heartbeat, heartbeat_control
 from host.adoption.from_heartbeat import HeartbeatCluster, first_cib, migration_objections
 from ipc.files.node_directories import NodeDirectories
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.configuration.verify import verify_cib
 
 HERE = os.uname().nodename

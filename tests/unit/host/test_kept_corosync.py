@@ -7,16 +7,16 @@ import pytest
 from cib.configuration import ConfiguredNode, nodes
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.settings import set_property
+from cib.property_requests import set_property
 from heartbeat.config.corosync_conf import parse
 from heartbeat.config.ha_cf import parse_ha_cf
-from host.adoption import cpg_groups, pacemaker_maintenance, stack_conversion
+from host.adoption import cpg_groups, pacemaker_maintenance, stack_config_conversion
 from host.adoption.config_conversion import our_cib
 from host.adoption.corosync_conf import read_corosync_conf
 from host.adoption.from_pacemaker import configuration_for_pacemaker
 from host.adoption.pacemaker_control import read_sbd
 from host.adoption.preflight import Sbd, objections
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from manage.configuration.verify import verify, verify_cib
 from tests.unit.crmsh.test_adopting import CONF, DB, LINKS, theirs
 
@@ -91,19 +91,21 @@ def test_nodes_keep_their_ids_where_corosync_can_have_them():
     members = [
         ConfiguredNode(its, name, "member", {}) for name, its in zip("abcd", ("x", "1", "70000", "7"), strict=True)
     ]
-    assert stack_conversion.node_ids(members) == {"a": 2, "b": 1, "c": 3, "d": 7}
+    assert stack_config_conversion.node_ids(members) == {"a": 2, "b": 1, "c": 3, "d": 7}
 
 
 @pytest.mark.parametrize(("line", "waits"), [("", False), ("wait_for_all two\n", True)])
 def test_nodes_links_and_times_go_forth_and_back(line, waits):
-    conf = stack_conversion.corosync_conf("shop", config_of(HA_CF + line), {"a": 5, "b": 2}, ADDRESSES)
+    conf = stack_config_conversion.corosync_conf("shop", config_of(HA_CF + line), {"a": 5, "b": 2}, ADDRESSES)
     root = parse(conf)
     assert (root.get("totem.token"), root.get("quorum.two_node")) == ("7000", "1")
     assert (root.all("nodelist.node.name"), root.all("nodelist.node.nodeid")) == (["b", "a"], ["2", "5"])
-    forth = stack_conversion.ha_cf_for_corosync(HA_CF + line)
+    forth = stack_config_conversion.ha_cf_for_corosync(HA_CF + line)
     assert forth == "# ours\nlogfile /var/log/ha-log\ninitdead 20\nengine corosync\n"
 
-    back = config_of(stack_conversion.ha_cf_for_heartbeat(forth, 20_000, read_corosync_conf(conf, ""), "a", LINKS))
+    back = config_of(
+        stack_config_conversion.ha_cf_for_heartbeat(forth, 20_000, read_corosync_conf(conf, ""), "a", LINKS)
+    )
     assert (back.engine, back.nodes, back.deadtime, back.wait_for_all) == ("heartbeat", ("a", "b"), 7000, waits)
     assert {link.address for link in back.links} == {*ADDRESSES["a"], *ADDRESSES["b"]}
     assert back.logfile == "/var/log/ha-log"
@@ -111,4 +113,6 @@ def test_nodes_links_and_times_go_forth_and_back(line, waits):
 
 def test_a_node_that_lacks_a_link_is_named():
     with pytest.raises(Failure, match=r"b has 10\.0\.0\.2$"):
-        stack_conversion.corosync_conf("shop", config_of(HA_CF), {"a": 1, "b": 2}, ADDRESSES | {"b": ["10.0.0.2"]})
+        stack_config_conversion.corosync_conf(
+            "shop", config_of(HA_CF), {"a": 1, "b": 2}, ADDRESSES | {"b": ["10.0.0.2"]}
+        )

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from host.install import compatibility_units, maintainer_script_guard
-from host.install.diversions import Diversions
+from host.install.file_diversions import Diversions
 from tests.unit.host.test_placing import interruptions, state
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")

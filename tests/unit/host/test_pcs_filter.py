@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from host.install import pcs_wrapper
-from host.install.diversions import Diversions
+from host.install.file_diversions import Diversions
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
 

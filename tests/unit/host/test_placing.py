@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from host.install import command_links, pacemaker_detection
-from host.install.diversions import OWN_LIST
 from host.install.errors import InstallError
+from host.install.file_diversions import OWN_LIST
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
 

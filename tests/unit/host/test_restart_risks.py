@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from crmsh.levels import cluster, cluster_restart
-from crmsh.levels.framework import CommandError
+from crmsh.levels.command_framework import CommandError
 from heartbeat import command
 from heartbeat.file_changes import RingNow
 from host.restarting.risks import ClusterFacts, restart_risks

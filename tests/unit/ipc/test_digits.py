@@ -2,7 +2,7 @@
 
 import pytest
 
-from ipc.text.integers import is_number, is_signed_number
+from ipc.text.integer_parsing import is_number, is_signed_number
 
 
 @pytest.mark.parametrize("text", ["", " 1", "1\n", "1_0", "1.0", "²", "٣", "9" * 5000, "-", "--1", "+-1", "-²"])

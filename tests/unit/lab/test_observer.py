@@ -8,7 +8,7 @@ import pytest
 from crmd.client import Client, WatchEvent
 from crmd.messages import CibChanged, CibContent, ClusterState
 from ipc.files.node_directories import NodeDirectories
-from lab.observer import StatusRecorder
+from lab.status_recorder import StatusRecorder
 
 STATE = ClusterState(1, "n1", "n1", "S_IDLE", 1, ("n1",), True, "majority", True, (0, 1, 0), idle=True)
 EMPTY = b'<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>'  # noqa: E501

@@ -6,7 +6,7 @@ from lab.soak.client import read_acknowledged
 from lab.soak.ledger import lost_writes
 from lab.soak.report import RoundResult, SoakResult, Writes, as_json, as_text
 from lab.soak.rounds import FAULTS, draw
-from lab.soak.soak import outage
+from lab.soak.runner import outage
 
 
 def test_a_seed_always_gives_the_same_rounds():

@@ -1,6 +1,6 @@
 """The executor's records of resources that run inside containers."""
 
-from crmd.dc.remote.containers import by_node
+from crmd.dc.remote.bundle_node_mapping import by_node
 from ipc.supervision import ViewState
 from lrmd.events import ViewChanged
 from lrmd.messages import Acknowledge

@@ -7,10 +7,10 @@ import pytest
 
 from cib.document import Document
 from cib.requests import Request
-from crmd.serving.masked_cib import MaskedCib
+from crmd.serving.cib_secret_masking import MaskedCib
 from ipc.access.secret_files import MARK
-from lrmd import service_log
-from lrmd.error_lines import WITHHELD, error_lines, has_failed
+from lrmd import failed_service_logs
+from lrmd.agent_error_output import WITHHELD, error_lines, has_failed
 from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentName, AgentTraits, Operation
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.lrmd.test_daemon import ExecutorProcess, ocf_agent, run
@@ -53,7 +53,7 @@ def test_output_of_a_resource_with_stashed_secrets_is_withheld():
 
 
 def test_truncated_first_line_is_dropped():
-    assert service_log.whole_lines("ter2\nlast\n", 10) == "last\n"
+    assert failed_service_logs.whole_lines("ter2\nlast\n", 10) == "last\n"
 
 
 @pytest.mark.parametrize(("interval_ms", "expected", "failed"), [(0, 7, False), (1000, 0, True), (1000, 7, False)])
@@ -72,10 +72,10 @@ def test_remote_nodes_and_containers_cannot_read_error_output(xpath):
 
 @pytest.mark.parametrize("command", [("sleep", "1000"), ("sh", "-c", "echo no such container; exit 1"), ("/missing",)])
 def test_unreadable_log_is_empty(command, monkeypatch):
-    monkeypatch.setattr(service_log, "LIMIT_S", 0.2)
+    monkeypatch.setattr(failed_service_logs, "LIMIT_S", 0.2)
 
     async def body():
-        assert await service_log.read_log(command, os.environ) == ""
+        assert await failed_service_logs.read_log(command, os.environ) == ""
         await asyncio.sleep(0.2)  # lets asyncio reap the killed process before the loop closes
 
     run(body())

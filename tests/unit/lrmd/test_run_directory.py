@@ -8,7 +8,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from lrmd.events import NoteOperation, SavedHead
-from lrmd.run_directory import RunDirectory, process_start_time
+from lrmd.saved_state_files import RunDirectory, process_start_time
 from tests.unit.lrmd.node import STAMP, Node, operation
 
 

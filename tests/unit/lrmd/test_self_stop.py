@@ -1,7 +1,7 @@
 """The executor stops resources by itself when the messaging layer dies or the node leaves."""
 
 from ipc.supervision import ExecutorState, StopEverything
-from lrmd.actions import expected_exit
+from lrmd.action_types import expected_exit
 from lrmd.events import CrmdGone, EndExecutor, RebootNode, SupervisorGone
 from lrmd.messages import AgentName, Refused, ResourceTable
 from tests.unit.lrmd.node import Node, operation

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.classic_import.files import status_reader_of
+from crmd.classic_import.input_files import status_reader_of
 from lrmd.agent_finder import AgentFinder
 from lrmd.agent_metadata import describe
 from lrmd.classes import lsb, systemd_redirect
@@ -13,7 +13,15 @@ from lrmd.classes.systemd import unit_name
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.python_agent_process import program
 from lrmd.systemd import drop_in, init_script, operation
-from lrmd.systemd.states import ScriptStatus, UnitState, monitored, parts_monitored, parts_started, started, stopped
+from lrmd.systemd.unit_states import (
+    ScriptStatus,
+    UnitState,
+    monitored,
+    parts_monitored,
+    parts_started,
+    started,
+    stopped,
+)
 from ocf.agent import Exit
 from tests.unit.lrmd.process import directories_below, script
 

@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 
 from ipc.bundle_mounts import INSIDE
-from lrmd.containers import mounted_directory
-from lrmd.containers.tool_proxy import REQUEST_BYTES, ToolAnswer, ToolCalls, ToolRequest, read_request
+from lrmd.containers import shared_tool_directory
+from lrmd.containers.cluster_tool_proxy import REQUEST_BYTES, ToolAnswer, ToolCalls, ToolRequest, read_request
 
 ODD = 'it\'s \\n %s $HOME `id` "ä"\n\n'
 
 
 def call(place: Path, line: str, answer: ToolAnswer, shell: str = "sh") -> tuple[list[ToolRequest], ToolAnswer]:
     """What the host was asked, and what the caller saw."""
-    mounted_directory.provide(place)
+    shared_tool_directory.provide(place)
     for script in (place / "bin").iterdir():
         script.write_text(script.read_text().replace(INSIDE, str(place)).replace("/bin/sh", f"/bin/{shell}"))
     asked = []
@@ -42,7 +42,7 @@ def test_arguments_and_output_are_forwarded_unchanged(tmp_path: Path, shell: str
     asked, seen = call(tmp_path, 'OCF_RESOURCE_INSTANCE=db crm_master -v "$ODD" ""', answer, shell)
     assert asked == [ToolRequest("crm_master", ("-v", ODD, ""), {"OCF_RESOURCE_INSTANCE": "db"}, b"")]
     assert seen == answer
-    assert list((tmp_path / mounted_directory.CALLS).iterdir()) == []
+    assert list((tmp_path / shared_tool_directory.CALLS).iterdir()) == []
 
 
 def test_standard_input_is_forwarded_only_if_an_option_needs_it(tmp_path: Path) -> None:

@@ -11,16 +11,16 @@ from msgspec.structs import replace
 from cib.document import Document
 from crmd.incidents.records import Incident, Outage, Step
 from crmd.incidents.storage import NodeIncidents
-from manage.drill.forecast import Fate, Loss
+from manage.drill.failover_forecast import Fate, Loss
 from manage.drill.live import client_probes, report, runner
 from manage.drill.live.node_control import RejoinPlan
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.state_machine import SETTLE_MS, SYNC_MS, Act, DrillStateMachine
-from manage.replication.replicas import Replica, Sync
+from manage.replication.replica_sync_state import Replica, Sync
 from manage.status.model import FencingState, FencingView
 from pengine.causes.incident_events import Code, Occurrence
-from pengine.explain.service_types import Service, ServicePart
+from pengine.explain.availability_types import Service, ServicePart
 from tests.unit.crmd.stack import cib
 from tests.unit.manage.test_real_drill import GONE, HERE, MARK, THERE, play
 from tests.unit.manage.test_replication import FIRST, SECOND

@@ -2,7 +2,7 @@
 
 import pytest
 
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
 
 EMPTY = b"""<cib validate-with="pacemaker-3.9"><configuration>

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from manage.status.display_options import ShowOptions
 from manage.status.fencing_attempts import failed_attempts
 from manage.status.fencing_text import fencing_blocks
-from manage.status.finding import WRONG
 from manage.status.health import findings
+from manage.status.health_finding import WRONG
 from manage.status.model import FencingView
-from manage.status.options import ShowOptions
 from manage.status.reader import read_status
 from stonith.messages import FencingState
 

@@ -10,8 +10,8 @@ from manage.configuration import agents_check
 from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.finding import RISK
 from manage.status.health import FENCED, findings
+from manage.status.health_finding import RISK
 from manage.status.reader import read_status
 
 CIB = """<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config>

@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 from crmd.messages import Done, Failed
-from crmd.requester import Requester
+from crmd.request_origin import Requester
 from crmd.serving.audit import RequestSummary, ended
 from ipc.exit_codes import NO_PERMISSION
 from ipc.log.record import Note, render
 from manage.history.log_entry import LogEntry, read_entry
+from manage.history.log_file_handle import StoredFile, stored_file_at
 from manage.history.log_files import with_rotated
-from manage.history.log_window import read_window
-from manage.history.stored_file import StoredFile, stored_file_at
+from manage.history.newest_log_entries import read_window
 from manage.history.timeline import Happening, merge_timelines
 from manage.history.timeline_builder import build_timeline
 from manage.history.transition_summary import TransitionActions

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
-from manage.configuration.plan import inactive_reasons_of
+from manage.configuration.predicted_actions import inactive_reasons_of
 from manage.status.controller_status import ControllerStatus
-from manage.status.finding import REMEMBERED_S, WELL, WRONG, Finding
 from manage.status.health import findings
+from manage.status.health_finding import REMEMBERED_S, WELL, WRONG, Finding
 from manage.status.model import FencingView
 from manage.status.reader import read_status
 from manage.status.stopped_resources import names_to_explain

@@ -11,10 +11,10 @@ import pytest
 
 from cib.configuration import fencing_devices, fencing_topology
 from cib.tree.xml import to_line
-from manage.configuration.plan import destinations_of
+from manage.configuration.predicted_actions import destinations_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.apply import apply_proposal
-from manage.importers.formats import propose
+from manage.importers.format_detection import propose
 from manage.importers.proposal import NotImported, Source, format_preview_notes
 from tests.manual import block
 from tests.unit.crmsh.shell import run

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cib.tree.xml import to_line
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.lalr_parser import Parser

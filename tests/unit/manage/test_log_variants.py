@@ -5,10 +5,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
+from manage.history.log_file_handle import stored_file_at
 from manage.history.log_files import entries_between
-from manage.history.log_window import last_written, read_window
-from manage.history.stored_file import stored_file_at
+from manage.history.newest_log_entries import last_written, read_window
 
 START, COUNT = 1_700_000_000, 4000
 LINES = [

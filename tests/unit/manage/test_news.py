@@ -6,7 +6,7 @@ import pytest
 
 from cib.document import Document
 from cib.patchset import diff
-from manage.status.patch_events import News
+from manage.status.cib_patch_events import News
 from manage.status.recent_events import LASTS_S, RecentEvents
 from tests.unit.console.clusters import SICK, WELL
 

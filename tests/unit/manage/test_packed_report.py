@@ -4,7 +4,7 @@ import gzip
 import io
 import tarfile
 
-from manage.history.source import unpack
+from manage.history.log_locations import unpack
 
 
 def test_an_extra_field_in_the_header_of_gzip_is_passed_over(tmp_path):

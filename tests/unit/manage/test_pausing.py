@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import datetime
 
-from manage.actions.safe_restart import PAUSE, end_pause, pause
-from manage.configuration.plan import actions_of
+from manage.actions.restart_with_ban import PAUSE, end_pause, pause
+from manage.configuration.predicted_actions import actions_of
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.console.clusters import WELL
 

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from manage.configuration.plan import interruptions, plan_of, steps_of
+from manage.configuration.predicted_actions import interruptions, plan_of, steps_of
 from manage.status.reader import read_status
 from tests.unit.crmsh.samples import TWO_NODES
 

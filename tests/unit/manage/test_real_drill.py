@@ -9,21 +9,21 @@ from cib import operations, schema
 from cib.configuration import nodes
 from cib.document import Document
 from cib.errors import CibError
-from cib.settings import set_node_attribute
+from cib.property_requests import set_node_attribute
 from cib.status import set_transient_attribute
-from crmd import drill_mark
+from crmd import running_drill_record
 from crmd.dc.abandoned_drills import DrillObservation, DrillWatch, Undo
-from crmd.drill_mark import RETURN_MS, SILENCE_MS, DrillMark
 from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import ABILITIES
+from crmd.running_drill_record import RETURN_MS, SILENCE_MS, DrillMark
 from manage.actions.fence_device_checks import FencingTest
-from manage.drill.evidence import Evidence
+from manage.drill.forecast_inputs import Evidence
 from manage.drill.live import client_probes, report
 from manage.drill.live.node_control import RejoinPlan
 from manage.drill.live.preflight import is_recent, readiness, unsupported
 from manage.drill.live.state_machine import PATIENCE_MS, SETTLE_MS, Act, DrillStateMachine, Observation
 from manage.drill.quorum import Votes
-from pengine.explain.service_types import Service, ServicePart
+from pengine.explain.availability_types import Service, ServicePart
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
@@ -58,36 +58,36 @@ def attributes(document):
 def test_the_mark_says_all_that_is_needed_to_leave_the_node_as_it_was(document, before):
     change(document, *(set_node_attribute("n1", *pair) for pair in before.items()))
     mark = replace(MARK, by_ssh=True, standby=before.get("standby", "off"))
-    change(document, *drill_mark.write(document, mark))
-    change(document, *drill_mark.hold(document, mark))
-    assert (drill_mark.read(document), attributes(document)["standby"]) == (mark, "yes")
-    change(document, *drill_mark.erase(document, drill_mark.read(document)))
+    change(document, *running_drill_record.write(document, mark))
+    change(document, *running_drill_record.hold(document, mark))
+    assert (running_drill_record.read(document), attributes(document)["standby"]) == (mark, "yes")
+    change(document, *running_drill_record.erase(document, running_drill_record.read(document)))
     assert attributes(document) == before
     assert b"drill" not in document.to_bytes()
 
 
 def test_a_standby_that_somebody_orders_meanwhile_stays(document):
-    change(document, *drill_mark.write(document, MARK))
-    change(document, *drill_mark.hold(document, MARK))
+    change(document, *running_drill_record.write(document, MARK))
+    change(document, *running_drill_record.hold(document, MARK))
     change(document, set_node_attribute("n1", "standby", "on", "drill-k1"))
-    assert attributes(change(document, *drill_mark.erase(document, MARK))) == {"standby": "on"}
+    assert attributes(change(document, *running_drill_record.erase(document, MARK))) == {"standby": "on"}
 
 
 def test_nothing_is_done_without_a_mark_and_there_is_one_at_a_time(document):
     with pytest.raises(CibError):
-        change(document, *drill_mark.hold(document, MARK))
-    change(document, *drill_mark.write(document, MARK))
+        change(document, *running_drill_record.hold(document, MARK))
+    change(document, *running_drill_record.write(document, MARK))
     with pytest.raises(CibError):
-        change(document, *drill_mark.write(document, replace(MARK, key="k2", node="n2")))
+        change(document, *running_drill_record.write(document, replace(MARK, key="k2", node="n2")))
 
 
 @pytest.mark.parametrize("value", ["", "kind=burn", "= = %", "kind=move user=a origin=b began=x"])
 def test_a_mark_that_is_not_whole_is_none(document, value):
     change(document, set_node_attribute("n1", "drill", value, "drill-k1", "drill-under-way"))
-    assert drill_mark.read(document) is None
+    assert running_drill_record.read(document) is None
 
 
-@pytest.mark.parametrize("kind", drill_mark.KINDS)
+@pytest.mark.parametrize("kind", running_drill_record.KINDS)
 def test_each_kind_is_foretold(document, kind):
     ready = readiness(document, STATE, Evidence(), GOOD, replace(MARK, kind=kind))
     assert ready.objections == ()
@@ -116,7 +116,7 @@ def test_what_speaks_against_it(document, given, said):
     assert said in "\n".join(ready.objections)
 
 
-@pytest.mark.parametrize("kind", drill_mark.KINDS)
+@pytest.mark.parametrize("kind", running_drill_record.KINDS)
 @pytest.mark.parametrize("is_silent", [True, False])
 def test_no_node_goes_that_the_others_need_for_quorum(document, kind, is_silent):
     evidence = Evidence(arbiter="qnetd", is_arbiter_silent=is_silent, votes=Votes(two_node=False, device=1))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cib.tree.xml import to_line
-from manage.common.language_errors import LanguageError
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 

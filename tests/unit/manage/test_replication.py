@@ -11,20 +11,20 @@ import pytest
 from msgspec.structs import replace
 
 from crmd.client import ClientError
-from crmd.daemon.inspector import Inspector
+from crmd.daemon.health_inspection_runner import Inspector
 from crmd.remote_messages import Inspected
 from host.health.database_replication import about_replication, replication_findings
-from lab.machine import wait_for
-from manage.replication.instances import Instance
+from lab.single_node import wait_for
+from manage.replication.promotable_instances import Instance
 from manage.replication.redis import RedisState
-from manage.replication.replicas import Reading, Sync, judge_replicas
+from manage.replication.replica_sync_state import Reading, Sync, judge_replicas
 from manage.status.reader import read_status
 
 PRIMARY = RedisState("master", history="one", offset=100)
 FOLLOWING = replace(PRIMARY, role="slave", is_linked=True)
 FIRST = Instance(resource="db", agent="redis", node="b-0", host="n1", container="b-podman-0", is_promoted=True)
 SECOND = replace(FIRST, node="b-1", host="n2", is_promoted=False, attributes={"master-db": "1"})
-INSPECT = "manage.replication.collection.inspect_node"
+INSPECT = "manage.replication.redis_state_collection.inspect_node"
 
 
 def cib(agent: str, parameters: dict[str, str], *, leader: str = "n1", noted: str = "") -> bytes:

@@ -8,10 +8,10 @@ import pytest
 
 from crmd.client import ClientError
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.actions.restarting import RestartProgress, RestartStep, restart
-from manage.backend import FileBackend
-from manage.common.remedy import Remedy, remedy
+from manage.actions.edit_configuration import ActionError
+from manage.actions.resource_restart import RestartProgress, RestartStep, restart
+from manage.cib_backend import FileBackend
+from manage.common.suggested_fix import Remedy, remedy
 from tests.unit.crmsh.samples import TWO_NODES
 
 MAINTENANCE = '<nvpair id="m" name="maintenance-mode" value="true"/>'

@@ -9,10 +9,10 @@ import pytest
 
 from cib.document import Document
 from manage.common.xml_result import XmlTag
-from manage.simulation.status_details import Details
+from manage.simulation.attributes_and_failures import Details
 from manage.simulation.transition_summary import summarize
 from manage.simulation.xml_output import XmlWriter
-from manage.status.options import ShowOptions
+from manage.status.display_options import ShowOptions
 from manage.status.reader import status_of
 from manage.status.text import render_text
 from pengine.scheduler import decide

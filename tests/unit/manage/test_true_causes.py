@@ -14,8 +14,8 @@ from manage.configuration.verify import verify_cib
 from pengine.explain.ban_reasons import unmanaged_ancestor
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from stonith.device_coverage import devices_without_targets
 from stonith.messages import DeviceAnswer
+from stonith.unfenceable_nodes import devices_without_targets
 from tests.unit.crmsh.samples import TWO_NODES
 
 AT = "2026-03-01 10:00:00,123"

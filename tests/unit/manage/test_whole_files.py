@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from ipc.files import atomic_write
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.common.atomic_files import rewrite, write_atomically
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 
 def test_a_new_file_has_its_permissions_and_an_earlier_one_keeps_them(tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ import pytest
 
 from ocf import Dummy, Filesystem, IPaddr2, anything, controld, exportfs, nfsserver, nginx, routing, vmac
 from ocf.agent import Exit
-from ocf.lib import iproute, system_files, unmounting, web_server
+from ocf.lib import iproute, system_config_files, unmounting, web_server
 from ocf.lib.machine_addresses import why_permanent
 from ocf.lib.mount_matching import WantedMount
 from ocf.lib.mounts import parse_mountinfo
@@ -28,7 +28,7 @@ KEYFILE = "/etc/NetworkManager/system-connections/lan.nmconnection"
 @pytest.fixture(autouse=True)
 def write(tmp_path, monkeypatch):
     """Redirect the machine's configuration files to an empty directory, and return a function that writes one."""
-    monkeypatch.setattr(system_files, "glob", Mock(glob=lambda pattern: map(str, tmp_path.glob(pattern[1:]))))
+    monkeypatch.setattr(system_config_files, "glob", Mock(glob=lambda pattern: map(str, tmp_path.glob(pattern[1:]))))
     monkeypatch.setattr("ocf.agent._DEFAULT_STATE_DIRECTORY", str(tmp_path))
     for variable in ("PACEKEEPER_CONFIG_DIR", "COROSYNC_MAIN_CONFIG_FILE"):
         monkeypatch.delenv(variable, raising=False)

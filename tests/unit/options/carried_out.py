@@ -13,9 +13,9 @@ from pathlib import Path
 from lxml import etree
 
 from cib.configuration import cluster_options, node_id
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
-from cib.typed.status_view import resource_history
+from cib.typed_views.status_view import resource_history
 from crmd.daemon.daily_fencing_check import DailyFencingCheck
 from crmd.daemon.nightly_drill import NightlyDrill
 from crmd.daemon.scheduler_input_files import InputFiles
@@ -23,8 +23,8 @@ from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.events import ClientAsked, FromHeartbeat
 from crmd.messages import ApplyCib, Fence
 from heartbeat.messages import SelfReset, SelfResets
-from lab.simulator.agents import AgentFault
-from lab.simulator.stage import Stage
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit, OperationStatus
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmd.test_health_monitor import Dc as HealthDc

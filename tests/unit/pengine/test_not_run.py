@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cib.catalogue.supported_classes import why_not_run
+from cib.catalogue.supported_resource_classes import why_not_run
 from cib.document import Document
 from cib.patchset import diff
 from ipc.agent_classes import RUN

@@ -9,9 +9,9 @@ from lxml import etree
 
 from cib.tree.rules import parse_rule
 from cib.values.dates import Duration, add_duration, parse_instant
-from cib.values.element_protocol import Element
 from cib.values.rules import RuleContext, passes, uses_node_attributes
 from cib.values.scalars import ValueFormatError
+from cib.values.xml_element_interface import Element
 
 
 def holds(xml: str, context: RuleContext | None = None, **attributes: str) -> bool:

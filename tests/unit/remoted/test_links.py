@@ -16,8 +16,8 @@ from crmd.wire import decode_reply, encode
 from ipc import exit_codes
 from ipc.transport import unix_sockets
 from manage.actions.remote_node_certificates import issue_for, provide_authority
-from remoted import tls_listener, tool_relay
-from remoted.trusted_authorities import change_trust
+from remoted import cli_request_relay, tls_listener
+from remoted.trusted_ca_certificates import change_trust
 
 WAIT_S = 30
 GOODBYE = bytes((21, 3, 3, 0, 2, 1, 0))
@@ -130,10 +130,10 @@ def test_wrong_peer_is_reported_with_advice(tmp_path):
 
 
 def test_requests_are_resent_to_the_next_owner_except_increments(tmp_path, monkeypatch):
-    monkeypatch.setattr(tool_relay, "HOLD_S", 0.05)
+    monkeypatch.setattr(cli_request_relay, "HOLD_S", 0.05)
 
     async def scene():
-        relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
+        relay, first, second = cli_request_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
         requests = [UpdateAttribute(n, "", "a", value, "reboot") for n, value in enumerate(("1", "value++", "3"), 1)]
         async with await unix_sockets.serve(tmp_path / "crmd.socket", relay.serve):
             with closing(await unix_sockets.connect(tmp_path / "crmd.socket")) as tool:
@@ -156,7 +156,7 @@ def test_requests_are_resent_to_the_next_owner_except_increments(tmp_path, monke
 
 def test_container_identity_is_sent_first_to_each_owner(tmp_path):
     async def scene():
-        relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
+        relay, first, second = cli_request_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
         said = [encode(FromBundle(0, "b-0")), encode(UpdateAttribute(1, "", "standby", "on", "reboot"))]
         async with await unix_sockets.serve(tmp_path / "crmd.socket", relay.serve):
             with closing(await unix_sockets.connect(tmp_path / "crmd.socket")) as tool:

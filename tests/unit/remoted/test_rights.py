@@ -17,7 +17,7 @@ from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE
 from crmd.remote_messages import Owned
 from crmd.serving import remote_node_permissions
 from crmd.serving.api import ClientApi
-from crmd.serving.masked_cib import MaskedCib
+from crmd.serving.cib_secret_masking import MaskedCib
 from crmd.serving.remote_node_channels import MachineChannel
 from crmd.serving.remote_node_permissions import authorise_remote_request
 from crmd.serving.remote_node_validation import decode_from_machine
@@ -25,7 +25,7 @@ from crmd.wire import decode_reply, encode
 from ipc.access.peer_credentials import Credentials
 from ipc.access.permission_table import ClientCategory
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
-from remoted.tool_relay import ToolRelay
+from remoted.cli_request_relay import ToolRelay
 from tests.unit.lrmd.process import eventually
 
 CIB = Document.from_bytes(b"""<cib admin_epoch="0" epoch="1" num_updates="0"><configuration>

@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmd.local_replica import dc_role
+from crmd.local_cib_replica import dc_role
 from crmd.peer_messages import Term
 from heartbeat.corosync.events import QuorumSaid
 from heartbeat.corosync.messages import RingId

@@ -10,9 +10,9 @@ from heartbeat.config.corosync_conf import config_digest, decoded, parse
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RingNow
 from host.corosync import local_corosync, node_list
-from host.corosync.rollout import Rollout
+from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import compare
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from tests.simulation.scripted_ring import cib
 
 

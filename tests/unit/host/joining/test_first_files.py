@@ -9,7 +9,7 @@ import msgspec
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from host.joining.initial_config import authkeys, ha_cf
-from host.joining.links import offers, with_interface_names
+from host.joining.interface_matching import offers, with_interface_names
 from host.joining.messages import Interface, LinkOffer
 
 HERE = [Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 9000)]

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from crmsh.levels import cluster_init
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from host.joining.messages import Interface
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 
 ROOM, CABLE = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 1500)
 

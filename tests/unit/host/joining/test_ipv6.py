@@ -6,14 +6,14 @@ from types import SimpleNamespace
 import pytest
 
 from crmsh.levels.cluster_join import parse_endpoint
-from crmsh.levels.framework import CommandError
+from crmsh.levels.command_framework import CommandError
 from host.joining import member_admission
 from host.joining.initial_config import ha_cf
+from host.joining.interface_matching import interface_for, networks, offers, with_interface_names
 from host.joining.join_checks import about_resolving
-from host.joining.links import interface_for, networks, offers, with_interface_names
 from host.joining.messages import Interface, LinkOffer, Machine
 from ipc.files.node_directories import NodeDirectories
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from tests.unit.host.joining.test_first_files import read
 
 IPV4, GLOBAL = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth0", "fd00::1", 64, 1500)

@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from host.joining import member_client
+from host.joining import new_node_client
 from host.joining.join_checks import about_pending_edits
 from host.joining.member_admission import MemberAdmission
 from host.joining.messages import Welcome
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 from tests.unit.heartbeat.test_alike import member
 from tests.unit.heartbeat.test_reload_guard import OLD, REPLACED, with_keys, write_files
 from tests.unit.host.joining.test_visit import NEW
@@ -27,16 +27,16 @@ def test_pending_edits_on_the_inviting_node():
 def test_a_missing_watchdog(tmp_path):
     device = tmp_path / "watchdog"
     welcome = Welcome(NEW, "shop", (), (), b"", watchdog=str(device))
-    (finding,) = member_client._about(NEW, welcome, 0)  # noqa: SLF001
+    (finding,) = new_node_client._about(NEW, welcome, 0)  # noqa: SLF001
     assert finding.refuses
     assert "could not be fenced" in finding.text
     device.touch()
-    assert not list(member_client._about(NEW, welcome, 0))  # noqa: SLF001
+    assert not list(new_node_client._about(NEW, welcome, 0))  # noqa: SLF001
 
 
 def test_a_member_that_cannot_write_its_file(tmp_path, monkeypatch):
     client = SimpleNamespace(change_files=lambda *_, **__: SimpleNamespace(problems=("n2: disk full",)))
-    monkeypatch.setattr("manage.backend.LiveBackend.client", lambda _: client)
+    monkeypatch.setattr("manage.cib_backend.LiveBackend.client", lambda _: client)
     monkeypatch.setattr(MemberAdmission, "_is_on_corosync", False)
     with pytest.raises(Failure, match="not every member"):
         MemberAdmission(write_files(tmp_path)[0]).enlist("n3", [], force=False)

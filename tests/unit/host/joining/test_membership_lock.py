@@ -9,7 +9,7 @@ from crmd.client import ClientError
 from crmd.messages import Failed, QueryPrivate, UpdateAttribute
 from crmd.peer_messages import ABILITIES
 from host.joining.membership_lock import STALE_S, WAIT_S_MAX, MembershipLock
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib
 
 

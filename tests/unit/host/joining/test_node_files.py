@@ -11,10 +11,10 @@ import pytest
 
 from heartbeat.daemon.state_file import read_state, write_state
 from heartbeat.events import DurableState
+from host.joining.config_file_transfer import JoinFiles, shared_files
 from host.joining.messages import File
-from host.joining.node_files import JoinFiles, shared_files
 from ipc.files.node_directories import NodeDirectories
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 FILES = [
     File("config", "authkeys", b"new", 0o600),

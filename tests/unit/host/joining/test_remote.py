@@ -17,18 +17,18 @@ from crmd.peer_messages import ABILITIES
 from crmd.remote_access.credential_files import UnusableFile
 from crmd.remote_access.remote_node_certificates import machine_context, member_context
 from host.install.system_files import REMOTE, units
-from host.joining import node_removal, remote_admission
+from host.joining import node_removal, remote_node_admission
+from host.joining.config_file_transfer import JoinFiles, shared_files
 from host.joining.host_facts import remote_port_conflicts
 from host.joining.invitation import Invitation
 from host.joining.messages import Admitted, Joined, LetIn, Machine, Running, Welcome
-from host.joining.node_files import JoinFiles, shared_files
-from host.joining.remote_admission import RemoteAdmission
-from host.joining.remote_session import RemoteJoinSession
+from host.joining.remote_node_admission import RemoteAdmission
+from host.joining.remote_node_session import RemoteJoinSession
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.remote_node_certificates import issue_for, provide_authority
-from manage.backend import FileBackend
 from manage.certificates import fingerprint
-from manage.common.failure import Failure
+from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 from tests.unit.host.joining.test_visit import Stranger
@@ -97,8 +97,8 @@ class Site:
 def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(10)
-        monkeypatch.setattr(remote_admission, "REMOTE_PORT", listener.getsockname()[1])
-        monkeypatch.setattr(remote_admission, "ANSWERS_S", 0)
+        monkeypatch.setattr(remote_node_admission, "REMOTE_PORT", listener.getsockname()[1])
+        monkeypatch.setattr(remote_node_admission, "ANSWERS_S", 0)
         yield Site(tmp_path, listener)
 
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from host.joining.member_session import JoinSession
+from host.joining.inviting_node_session import JoinSession
 from host.joining.messages import (
     Admitted,
     Busy,
@@ -22,7 +22,7 @@ from host.joining.messages import (
     TryPaths,
     Welcome,
 )
-from manage.common.failure import Failure
+from manage.common.tool_error import Failure
 
 NEW = Machine("n2", "1", 0, ())
 LINK = LinkOffer("ucast", "eth0", "10.0.0.1", 24, 1500, 694, 694)
@@ -150,7 +150,7 @@ def test_nothing_is_given_out_of_turn() -> None:
 
 
 def test_a_machine_is_welcomed_only_after_the_other_join(monkeypatch) -> None:
-    monkeypatch.setattr("host.joining.member_session.pause", lambda: None)
+    monkeypatch.setattr("host.joining.inviting_node_session.pause", lambda: None)
     machine = Machine("n2", "1", 0, (), can_wait=True)
     messages = (Knock(1, b"", machine), LetIn(ADDRESSES), Running())
     _, stranger = visited(Cluster(), *messages, holders=["the join of n3"], machine=machine)
@@ -158,10 +158,10 @@ def test_a_machine_is_welcomed_only_after_the_other_join(monkeypatch) -> None:
 
 
 def test_a_released_machine_waits_silently_and_is_refused_in_time(monkeypatch) -> None:
-    monkeypatch.setattr("host.joining.member_session.pause", lambda: None)
+    monkeypatch.setattr("host.joining.inviting_node_session.pause", lambda: None)
     _, stranger = visited(Cluster(), holders=["the join of n3"])
     assert [type(message) for message in stranger.heard] == [Welcome]
-    monkeypatch.setattr("host.joining.member_session.SILENT_WAIT_S", 0)
+    monkeypatch.setattr("host.joining.inviting_node_session.SILENT_WAIT_S", 0)
     with pytest.raises(Failure, match="the join of n3 is in progress"):
         visited(Cluster(), holders=["the join of n3"])
 

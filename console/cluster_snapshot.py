@@ -1,0 +1,290 @@
+"""A snapshot of the cluster, with its status, health findings and placement explanations."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection
+from functools import cached_property
+
+from msgspec.structs import replace
+
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.document import Document
+from cib.errors import CibError
+from cib.values.validation_reports import Report
+from console.cib_source import ClusterOrigin, ConnectionStatus, LoadedCib
+from host.health.assessment import all_findings
+from ipc import exit_codes
+from manage.actions.move_constraints import leftovers
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.suggested_fix import Remedy
+from manage.common.tool_error import Failure
+from manage.configuration.verify import verify
+from manage.configuration.working_copy import WorkingCopy
+from manage.simulation.inactive_resources import explain_inactive
+from manage.simulation.placement_explanation import remedies_for
+from manage.simulation.transition_steps import PlannedStep, planned_steps
+from manage.simulation.transition_summary import TransitionSummary, summarize
+from manage.status.acl_filtered import mark_hidden
+from manage.status.health import findings_from_status
+from manage.status.health_finding import Finding
+from manage.status.model import ClusterStatus
+from manage.status.reader import quick_status, status_in, status_with_history
+from manage.status.service_status import run_scheduler
+from manage.status.stopped_resources import names_to_explain
+from pengine.document.cluster_state import ClusterState
+from pengine.document.constraints import LocationDefinition
+from pengine.explain import resource_placement as engine
+from pengine.explain.explanation_types import Explanation
+from pengine.explain.service_availability import services
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
+from pengine.scheduler import finish
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack
+from pengine.working_set.cluster_model import Cluster
+
+NEWEST = 5
+"""The number of recent operations on the Status page."""
+A_PART = "your ACL hides part of the cluster, and that part was not checked"
+OUTLINED = "the configuration was not checked: for a cluster this large, it is loaded when you open another page"
+
+
+class ConfigurationCache:
+    """Cached values that depend only on the configuration, not on the status."""
+
+    def __init__(self, document: Document) -> None:
+        self.document, self._version = document, document.version.configuration
+
+    def is_valid_for(self, document: Document) -> bool:
+        """Return whether the cache is still valid for a CIB that is updated in place."""
+        return document is self.document and document.version.configuration == self._version
+
+    @cached_property
+    def copy(self) -> WorkingCopy:
+        """Return the configuration as a working copy."""
+        return WorkingCopy.from_bytes(self.document.to_bytes_without_status())
+
+    @cached_property
+    def reports(self) -> list[Report]:
+        """Return the configuration's validation errors and warnings."""
+        return verify(self.document)
+
+
+class Snapshot:
+    """The cluster's state at one time. Derived values are computed on first use and cached."""
+
+    def __init__(self, reading: LoadedCib, configured: ConfigurationCache | None = None) -> None:
+        """Create a snapshot. `configured` is the previous snapshot's configuration cache, if it is still valid."""
+        self.reading = reading
+        self.configured = configured or ConfigurationCache(reading.document)
+        self.contact: ConnectionStatus | None = None
+        """The current status of the cluster connection."""
+        self._undecided: Cluster | None = None
+        """The model that was unpacked for the status summary. One scheduler run can reuse it."""
+
+    @property
+    def read_only(self) -> str:
+        """Return the reason why changes are not possible, or "" if they are."""
+        if self.contact is not None and self.contact.is_lost:
+            return f"the cluster on {self.contact.node} is not responding"
+        return self.reading.read_only
+
+    def may_fence(self, node: str) -> bool:
+        """Return whether the viewer's ACL allows fencing requests for a node."""
+        return self.reading.part is None or self.reading.part.may_fence(node)
+
+    @property
+    def is_whole(self) -> bool:
+        """Return whether the snapshot has the complete CIB, which plans and explanations require."""
+        return self.reading.part is None and self.reading.outlined is None
+
+    @property
+    def at(self) -> int:
+        """Return the time of the snapshot in seconds since the epoch."""
+        return self.reading.at
+
+    @cached_property
+    def _state(self) -> ClusterState:
+        """Return the CIB unpacked as scheduler input. Raises Failure."""
+        document = self.reading.document
+        try:
+            with paused_gc():
+                if self.reading.state is not None:
+                    return self.reading.state()
+                return unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
+        except CibError as error:
+            raise Failure(error.rc, error.text, error.details) from None
+
+    @cached_property
+    def brief_status(self) -> ClusterStatus:
+        """Return a status summary that omits most successful operations. Raises Failure."""
+        with paused_gc():
+            cluster = self._read()
+            found = services(cluster, lambda: run_scheduler(self._state, self.at, sanitized=self.reading.masked))
+            status = quick_status(self.reading.document, cluster, NEWEST)
+            self._undecided, status.services = cluster, found
+            if (outlined := self.reading.outlined) is not None:
+                status.services, status.summary.state = outlined.services, outlined.state
+                status.resources, status.advice = [], []
+            return self._completed(status)
+
+    @cached_property
+    def status(self) -> ClusterStatus:
+        """Return the full status, including operation history. Raises Failure."""
+        state = self._state
+        with paused_gc():
+            return self._completed(status_in(self.reading.document, state, self.at))
+
+    @property
+    def listing(self) -> ClusterStatus:
+        """Return the cheapest form of the status that is sufficient for the resource list."""
+        locations = [each for each in self._state.constraints if isinstance(each, LocationDefinition)]
+        # In other cases, location constraints determine a clone's possible nodes, which needs the full status.
+        is_open = self.brief_status.summary.symmetric and not any(
+            (each.discovery or "").lower() == "exclusive" for each in locations
+        )
+        return vars(self).get("status") or (self.brief_status if is_open else self.status)
+
+    def _completed(self, status: ClusterStatus) -> ClusterStatus:
+        """Add the state that only a running cluster can provide."""
+        if self.reading.live is not None:
+            self.reading.live.merge_into(status)
+        if self.reading.part is not None:
+            mark_hidden(status, self.reading.document.root)
+            if (told := self.reading.cluster) is not None:
+                status.summary.coordinator = replace(status.summary.coordinator, name=told.dc, quorate=told.quorate)
+        return status
+
+    @property
+    def copy(self) -> WorkingCopy:
+        """Return the configuration as a working copy without status."""
+        return self.configured.copy
+
+    @cached_property
+    def findings(self) -> list[Finding]:
+        """Return the health findings, most severe first. Raises Failure."""
+        reading = self.reading
+        if reading.part is not None:
+            return findings_from_status(self.brief_status, A_PART)
+        if reading.outlined is not None:
+            return findings_from_status(self.brief_status, OUTLINED, reading.checked)
+        # Only the complete status has the bans, which decide whether a failed probe matters.
+        probe_failed = any(each.probe_failures for top in self.brief_status.resources for each in top.primitives())
+        status = replace(self.brief_status, bans=self.status.bans) if probe_failed else self.brief_status
+        standing = names_to_explain(status)
+        why = explain_inactive(self._decided, standing) if standing else {}
+        reports = self.configured.reports
+        return all_findings(reading.document, status, reports, leftovers(self.copy), why, reading.checked)
+
+    @cached_property
+    def _decided(self) -> Cluster:
+        """Return a complete scheduler result, including settled resources, for use in explanations."""
+        return self._decide(complete=True)
+
+    def _decide(self, *, complete: bool) -> Cluster:
+        with paused_gc():
+            cluster, self._undecided = self._undecided or self._read(), None
+            return finish(cluster, complete=complete).cluster
+
+    def _read(self) -> Cluster:
+        return read_cluster(self._state, self.at, sanitized=self.reading.masked)
+
+    @cached_property
+    def summary(self) -> TransitionSummary:
+        """Return a summary of the next transition."""
+        return summarize(vars(self).get("_decided") or self._decide(complete=False))
+
+    @property
+    def plans(self) -> list[str]:
+        """Return the planned actions as text, such as `move db from n1 to n2`."""
+        return [step.text for step in self.supposed_steps] if self.is_whole else []
+
+    @cached_property
+    def supposed_steps(self) -> list[PlannedStep]:
+        """Return the planned steps, assuming that nothing is hidden.
+
+        For a filtered CIB, only differences between two such results are meaningful.
+        """
+        decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
+        if decide is None:
+            return planned_steps(self.summary)
+        with paused_gc():
+            return planned_steps(summarize(decide(self.at)))
+
+    def explanation(self, resource: str, node: str = "") -> Explanation:
+        """Explain a resource's placement, optionally for one node. Raise Failure for an unknown name."""
+        try:
+            return engine.explain(self._decided, resource, node or None)
+        except engine.NothingToExplain as error:
+            near = did_you_mean(error.name, error.known)
+            raise Failure(exit_codes.NO_SUCH, f"there is no {error.what} '{error.name}'{near}") from None
+
+    def utilization(self, node: str) -> dict[str, tuple[int | None, int]]:
+        """Return a node's capacity (None if unset) and usage for each utilization attribute."""
+        if self.reading.document.root.find("configuration//utilization") is None:
+            return {}
+        with paused_gc():
+            found = next(each for each in self._read().nodes if each.name == node)
+        used: Counter[str] = Counter()
+        for resource in found.running:
+            used.update(resource.utilization)
+        return {kind: (found.utilization.get(kind), used[kind]) for kind in sorted({*found.utilization, *used})}
+
+    def operations_of(self, resources: Collection[str]) -> ClusterStatus:
+        """Return a status that has the full operation history of the given primitives. Raises Failure."""
+        if "status" in vars(self):
+            return self.status
+        with paused_gc():
+            return status_with_history(self.reading.document, self._decided, resources)
+
+    def remedies(self, resource: str) -> list[Remedy]:
+        """Return the remedies that could allow a resource to run again."""
+        if not self.is_whole:
+            return []
+        try:
+            explanation = engine.explain(self._decided, resource)
+        except engine.NothingToExplain:
+            return []
+        return remedies_for(explanation.decisive_part) if explanation.parts else []
+
+
+class SnapshotCache:
+    """Provides the latest snapshot of a source, reusing it until the source changes."""
+
+    def __init__(
+        self, origin: ClusterOrigin, outline: Callable[[LoadedCib | None], LoadedCib | None] = lambda _: None
+    ) -> None:
+        """Create the cache. `outline` reads a cheaper summary, or returns None if the full CIB should be used."""
+        self._origin, self._outline = origin, outline
+        self._snapshot: Snapshot | None = None
+        self._outlined: Snapshot | None = None
+
+    @property
+    def backend(self) -> Backend | None:
+        return self._origin.backend
+
+    def overview(self) -> Snapshot:
+        """Return a snapshot with at least the nodes and services, for the Status page. Raises Failure."""
+        known = self._outlined
+        reading = self._outline(known.reading if known is not None else None)
+        if reading is None:
+            self._outlined = None
+            return self.snapshot()
+        if known is None or reading is not known.reading:
+            known = self._outlined = Snapshot(reading)
+        known.contact = self._origin.contact
+        return known
+
+    def snapshot(self) -> Snapshot:
+        """Return a snapshot of the current CIB. Raises Failure."""
+        known = self._snapshot
+        reading = self._origin.read(known.reading if known is not None else None)
+        if known is None or reading is not known.reading:
+            configured = (
+                known.configured if known is not None and known.configured.is_valid_for(reading.document) else None
+            )
+            known = self._snapshot = Snapshot(reading, configured)
+        known.contact = self._origin.contact
+        return known

@@ -1,0 +1,83 @@
+"""The backup of a draft in the browser, which survives a console restart or node failure. Secrets are masked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import Struct
+
+from cib.tree.xml import Element, children, descendants
+from console.drafts.draft import Draft, copy_of, rejecting_invalid_characters
+from console.drafts.store import Drafts
+from console.drafts.text_editing import lines_of, replace_from_text
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
+from manage.configuration.object_sort_order import as_loaded
+from manage.configuration.sections import RESOURCES
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import MASK, is_masked
+
+
+class BrowserCopy(Struct, frozen=True):
+    """The objects that a draft changes, in crm syntax before and after the change."""
+
+    names: tuple[str, ...]
+    was: str
+    lines: str
+    secrets: tuple[tuple[str, str], ...] = ()
+    """The object and name of each changed secret. The values are not saved and must be entered again."""
+
+
+def browser_backup(draft: Draft) -> BrowserCopy:
+    """Return the backup of a draft for the browser to store."""
+    copy = copy_of(draft.stage)
+    names = draft.stage.names
+    before, after = (
+        lines_of(each, as_loaded([element for name in names for element in each.find_all(name)]))
+        for each in (WorkingCopy(copy.base), copy)
+    )
+    return BrowserCopy(names, before, after, tuple(_changed_secrets(copy, names)))
+
+
+def _changed_secrets(copy: WorkingCopy, names: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+    before = {pair.get("id"): pair.get("value") for pair in descendants(copy.base) if pair.tag == "nvpair"}
+    for name in names:
+        for pair in (pair for element in copy.find_all(name) for pair in _own_pairs(element)):
+            value = pair.get("value")
+            if is_masked(pair.get("name", ""), value or "") and before.get(pair.get("id")) != value:
+                yield name, pair.get("name", "")
+
+
+def _own_pairs(element: Element) -> Iterator[Element]:
+    """Yield an object's nvpair elements, excluding those of its members."""
+    for part in children(element):
+        if part.tag not in RESOURCES:
+            yield from (pair for pair in descendants(part) if pair.tag == "nvpair")
+
+
+def restore_draft(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Draft:
+    """Create a draft from a browser's backup. Changes that others made in the meantime are preserved.
+
+    Raise Failure or LanguageError if the backup cannot be loaded.
+    """
+    wanted = WorkingCopy(_with_objects(now, kept.names, kept.lines))
+    for name, secret in kept.secrets:
+        for pair in (pair for element in wanted.find_all(name) for pair in _own_pairs(element)):
+            if pair.get("name") == secret:
+                wanted.document.set_attribute(pair, "value", MASK)
+    try:
+        before = _with_objects(now, kept.names, kept.was)
+    except (Failure, LanguageError):
+        before = now  # The original objects depend on something that was deleted.
+    draft = Draft(user, now)
+    draft.add_stage(before, wanted.cib, "restored from the browser")
+    drafts.keep(draft)
+    return draft
+
+
+def _with_objects(now: Element, names: tuple[str, ...], lines: str) -> Element:
+    """Return a copy of the CIB in which `lines` replaces the named objects."""
+    copy = WorkingCopy(now)
+    with rejecting_invalid_characters():
+        replace_from_text(copy, lines, [element for name in names for element in copy.find_all(name)])
+    return copy.cib

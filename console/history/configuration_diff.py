@@ -1,0 +1,98 @@
+"""The details of one configuration change: its diff and whether it can be undone."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from cib.tree.xml import parse_xml, to_line
+from console.actions.catalogue import Order
+from console.history.cache import FileCache
+from console.history.configuration_versions import Version, archived_versions, configuration, describe_version, find
+from console.history.node_history_files import Missing, NodeArchive
+from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
+from manage.actions.undo import changed_secrets
+from manage.language.secret_values import without_secrets
+from manage.text_diff import configuration_differences
+
+_WHOLE = 1_000_000
+"""A diff context large enough to include every line."""
+
+
+class Changes(Struct, frozen=True):
+    """The diff of a configuration version, with the options for undoing it."""
+
+    version: Version
+    lines: list[str]
+    """The diff in crm syntax, with secrets masked."""
+    compared_with: str = ""
+    """The version that the diff leads to, or `now`. If empty, the diff shows this version's own changes."""
+    secrets: list[str] = field(default_factory=list)
+    """The objects with a changed password that is not available on this node."""
+    in_the_way: list[InTheWay] = field(default_factory=list)
+    """Later changes to the same objects, which prevent undoing this change alone."""
+    later: list[Version] = field(default_factory=list)
+    """The later versions, newest first. Rolling back to this version undoes all of them."""
+    orders: list[Order] = field(default_factory=list)
+    """The available undo and rollback actions, which can be sent to `previews`."""
+    missing: list[Missing] = field(default_factory=list)
+
+
+def documents_of(archive: NodeArchive, name: str, memory: FileCache) -> Documents:
+    """Load an archived configuration and its predecessor. Raises Failure."""
+    found = find(archived_versions(archive, memory), name, archive.node)
+    before, after = (
+        configuration(archive, file, memory).to_bytes().decode() if file is not None else ""
+        for file in (found.before, found.file)
+    )
+    return Documents(describe_version(archive, found, memory), before, after, archive.masked)
+
+
+def masked_for_peers(found: Documents) -> Documents:
+    """Mask the secrets in both configurations before they are sent to another console."""
+    if found.masked:
+        return found
+    hidden = changed_secrets(found.before.encode(), found.after.encode()) if found.before else []
+    before, after = (
+        to_line(without_secrets(parse_xml(text.encode()))) if text else "" for text in (found.before, found.after)
+    )
+    return replace(found, before=before, after=after, masked=True, hidden=hidden)
+
+
+def changes_in(found: Documents, current: bytes, later: Sequence[Version], missing: Sequence[Missing]) -> Changes:
+    """Return a version's diff and undo options. `current` is the active configuration, or empty if it is read-only."""
+    version = found.version
+    lines = _lines(found.before.encode(), found.after.encode()) if found.before else []
+    in_the_way = clashes(found, current, later) if current else []
+    orders = []
+    if current and found.before and not in_the_way and not found.hidden:
+        orders.append(Order(UNDO_VERSION, version.version))
+    if current and later:
+        orders.append(Order(ROLL_BACK, version.version))
+    return Changes(
+        version, lines, secrets=found.hidden, in_the_way=in_the_way, later=list(later), orders=orders,
+        missing=list(missing),
+    )  # fmt: skip
+
+
+def compared(told: Changes, found: Documents, other: str, document: bytes, *, masked: bool) -> Changes:
+    """Replace the diff in `told` with a comparison against `document`.
+
+    `masked` says whether that document's secrets are masked.
+    """
+    before, after = found.after.encode(), document
+    if found.masked or masked:  # Mask both sides, so that masking is not shown as a change.
+        before, after = (to_line(without_secrets(parse_xml(each))).encode() for each in (before, after))
+    return replace(told, lines=_lines(before, after), compared_with=other)
+
+
+def _lines(before: bytes, after: bytes) -> list[str]:
+    """Return a diff that shows each changed object in full. Raises Failure."""
+    objects: list[list[str]] = []
+    for line in configuration_differences(before, after, ("", ""), _WHOLE)[3:]:
+        if not objects or not line[1:2].isspace():
+            objects.append([])
+        objects[-1].append(line)
+    return [line for each in objects if any(line[0] in "+-" for line in each) for line in each]

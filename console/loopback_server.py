@@ -1,0 +1,40 @@
+"""A single-user console on the loopback address, for viewing a CIB file or report."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable
+from pathlib import Path
+
+from uvicorn import Server
+
+from console.cib_source import open_origin
+from console.cluster_snapshot import SnapshotCache
+from console.page_render_thread import PageThread
+from console.view_models.health_findings import health
+from console.web.application import application
+from console.web.local_login import ENTER, LocalAuthenticator
+from console.web.security_middleware import RequestGuard
+from console.web.server import configuration
+
+ADDRESS = "127.0.0.1"
+_CONNECTIONS_MAX = 64
+
+
+def serve(path: Path, name: str, tell: Callable[[str], None]) -> None:
+    """Serve a CIB file or report under the display name `name` until KeyboardInterrupt.
+
+    `tell` receives each one-time login URL. Raise Failure at startup if the source is unreadable.
+    """
+    with open_origin(path, name) as origin, socket.create_server((ADDRESS, 0)) as listening:
+        watcher = SnapshotCache(origin)
+        health(watcher.snapshot())
+        port = listening.getsockname()[1]
+        # Cookies are shared between ports, so each console needs its own cookie name.
+        entrance = LocalAuthenticator(
+            watcher, f"pacekeeper-{port}", lambda word: tell(f"http://{ADDRESS}:{port}{ENTER}{word}")
+        )
+        hosts = (f"{ADDRESS}:{port}", f"localhost:{port}")
+        Server(configuration(RequestGuard(application(PageThread()), hosts, entrance), _CONNECTIONS_MAX)).run(
+            [listening]
+        )

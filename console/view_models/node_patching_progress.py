@@ -1,0 +1,47 @@
+"""The progress of guided node patching, from standby to the return to service.
+
+Progress is derived from the cluster state and is not stored, so users can leave the page and return later.
+"""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from console.cluster_snapshot import Snapshot
+from ipc import exit_codes
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
+
+BEGIN, MOVING, EMPTY, AWAY, LOST = "begin", "moving", "empty", "away", "lost"
+
+
+class Patching(Struct, frozen=True):
+    """The patching progress of one node."""
+
+    node: str
+    state: str
+    step: str
+    """One of begin (in service), moving (in standby with resources still running), empty (safe to patch), away (offline
+    or starting) and lost (unclean).
+    """
+    resources: tuple[str, ...]
+    """The resources running on the node."""
+
+
+def patching(snapshot: Snapshot, name: str) -> Patching:
+    """Return the patching progress of a node. Raise Failure if it does not exist."""
+    nodes = [node for node in snapshot.brief_status.nodes if node.kind == "cluster"]
+    view = next((each for each in nodes if each.name == name), None)
+    if view is None:
+        near = did_you_mean(name, [each.name for each in nodes])
+        raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
+    there = tuple(dict.fromkeys(each.id for each in view.running if not each.internal))
+    if view.unclean:
+        step = LOST
+    elif not view.online or view.pending:
+        step = AWAY
+    elif not view.standby:
+        step = BEGIN
+    else:
+        step = MOVING if there else EMPTY
+    return Patching(view.name, view.state, step, there)

@@ -1,0 +1,135 @@
+"""State and helpers shared by all draft routes."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+from functools import wraps
+from typing import TypeVar
+from weakref import WeakKeyDictionary
+
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, Response
+from starlette.routing import Route
+
+from console.actions.action_queue import ActionQueue, Shown
+from console.actions.definitions import Order
+from console.cluster_snapshot import Snapshot
+from console.drafts.agent_metadata import KnownAgents
+from console.drafts.draft import Draft, DraftedConfiguration
+from console.drafts.store import Drafts, apply_request
+from console.drafts.validation import DraftProblem, agents_in, problems_of
+from console.drafts.views import DraftView, build_draft_view
+from console.page_render_thread import PageThread
+from console.web.action_confirmation import ConfirmationFlow
+from console.web.error_responses import path_of, problem
+from console.web.page_layout_context import Head
+from console.web.request_context import context_of
+from console.web.template_rendering import render
+from ipc import exit_codes
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
+from manage.language.parsed_objects import AgentSpec
+
+Result = TypeVar("Result")
+STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
+"""HTTP statuses by exit code. Other errors map to 422."""
+PLACE = "/drafts"
+
+
+class DraftContext:
+    """Gives draft routes access to the draft store, agent metadata and action confirmation."""
+
+    def __init__(self, engine: PageThread, head: Head, drafts: Drafts, order_queue: ActionQueue) -> None:
+        self.engine, self.head, self.drafts = engine, head, drafts
+        self.order_queue = order_queue
+        self.agreeing = ConfirmationFlow(engine, order_queue)
+        self.agents = KnownAgents()
+        self._checked: WeakKeyDictionary[Draft, tuple[tuple[DraftedConfiguration, float], list[DraftProblem]]] = (
+            WeakKeyDictionary()
+        )
+        """The inputs and result of each draft's last validation."""
+
+    def route(self, address: str, work: Callable[[Request], Awaitable[Response]], *methods: str) -> Route:
+        """Return a route that converts expected errors to error responses. The default method is GET."""
+
+        @wraps(work)
+        async def answer(request: Request) -> Response:
+            try:
+                return await work(request)
+            except (Failure, LanguageError) as error:
+                if isinstance(error, Failure) and error.rc == exit_codes.DISCONNECT:
+                    raise  # The application's handler reports an unavailable cluster.
+                first, *more = reasons(error)
+                return problem(path_of(request), status_of(error), first[:1].upper() + first[1:], "\n".join(more))
+
+        return Route(address, answer, methods=methods or ["GET"])
+
+    async def run(self, request: Request, work: Callable[[Snapshot], Result]) -> Result:
+        """Call `work` with the user's snapshot in the page thread."""
+        watcher = context_of(request).watcher
+        return await self.engine.run(lambda: work(watcher.snapshot()))
+
+    async def preload_agents(self, request: Request, wanted: Callable[[Snapshot], Iterable[AgentSpec]]) -> None:
+        """Preload the metadata of the agents that `wanted` returns."""
+        await self.agents.preload(await self.run(request, wanted), context_of(request).connect)
+
+    async def preload_draft_agents(self, request: Request) -> None:
+        """Preload the metadata of all agents in the requested draft."""
+        await self.preload_agents(request, lambda snapshot: agents_in(self.view(request, snapshot)[1]))
+
+    def draft(self, request: Request) -> Draft:
+        """Return the draft named in the URL. Raises Failure."""
+        return self.drafts.find(request.path_params["draft"], context_of(request).user)
+
+    def view(self, request: Request, snapshot: Snapshot) -> tuple[Draft, DraftedConfiguration]:
+        """Return the requested draft and the result of merging it into the active configuration."""
+        draft = self.draft(request)
+        return draft, draft.view(snapshot.copy.base)
+
+    def view_model(self, request: Request, snapshot: Snapshot) -> DraftView:
+        """Return the view model of the requested draft."""
+        draft, view = self.view(request, snapshot)
+        return build_draft_view(draft, view, self.problems(request, snapshot), self.drafts.others(draft.user))
+
+    def problems(self, request: Request, snapshot: Snapshot) -> list[DraftProblem]:
+        """Return the validation problems of the requested draft, errors first."""
+        draft, view = self.view(request, snapshot)
+        looked_at = view, self.agents.since
+        known = self._checked.get(draft)
+        if known is None or known[0] != looked_at:
+            found = problems_of(view, self.agents, live=snapshot.reading.live is not None)
+            known = self._checked[draft] = looked_at, found
+        return known[1]
+
+    async def effects(self, request: Request, within_s: float) -> Shown | None:
+        """Return the draft's preview, or None if it is not ready in time.
+
+        Raise Failure if the draft cannot be applied.
+        """
+        order = await self.run(request, lambda snapshot: self._order(request, snapshot))
+        return await self.agreeing.preview(context_of(request), order, within_s)
+
+    def _order(self, request: Request, snapshot: Snapshot) -> Order:
+        draft, view = self.view(request, snapshot)
+        if view.clashes:
+            names = ", ".join(clash.name for clash in view.clashes)
+            raise Failure(exit_codes.TRY_AGAIN, f"another user has also changed {names}: resolve the conflict first")
+        if not view.names:
+            raise Failure(exit_codes.USAGE, "the draft does not differ from the active configuration")
+        return apply_request(draft)
+
+    def page(
+        self, request: Request, snapshot: Snapshot, template: str, status: int = 200, **values: object
+    ) -> HTMLResponse:
+        """Render a page in the Configuration section."""
+        return HTMLResponse(render(template, place=PLACE, **self.head(snapshot, request), **values), status)
+
+
+def reasons(error: Failure | LanguageError) -> list[str]:
+    """Return an error's message followed by its details."""
+    return [error.text, *error.details] if isinstance(error, Failure) else [str(error), *error.pointer()]
+
+
+def status_of(error: Failure | LanguageError) -> int:
+    """Return the HTTP status for an error."""
+    return STATUS.get(error.rc, 422) if isinstance(error, Failure) else 422

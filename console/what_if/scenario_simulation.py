@@ -1,0 +1,211 @@
+"""Simulates a scenario and reports the cluster's actions, its final state and any services left stopped."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.document import Document
+from console.cluster_snapshot import Snapshot
+from console.what_if.injected_events import LOST, STEPS_MAX, Supposition, inject_event
+from ipc import exit_codes
+from manage.common.tool_error import Failure
+from manage.simulation.editable_status import StatusCopy
+from manage.simulation.placement_explanation import text_lines
+from manage.simulation.unfenceable_nodes import out_of_reach
+from manage.status.health_finding import RISK, WELL, WRONG
+from manage.status.model import ClusterStatus, ResourceView
+
+ROUNDS_MAX = 10
+"""The maximum number of transitions to simulate."""
+
+
+class BeforeAfter(Struct, frozen=True):
+    """The location of a resource, or the state of a node, before and after a simulation."""
+
+    name: str
+    before: str
+    after: str
+    is_missing: bool = False
+    """Whether a service that is running now would be down."""
+
+
+class Supposed(Struct, frozen=True):
+    """The result of a what-if simulation."""
+
+    sentence: str
+    level: str
+    """The verdict: well if all services survive, risk if there are warnings, or wrong if a service would be down."""
+    steps: tuple[Supposition, ...]
+    against: tuple[str, ...]
+    """The problems that the simulation found."""
+    deeds: tuple[str, ...]
+    """The cluster's actions in execution order."""
+    resources: tuple[BeforeAfter, ...]
+    """The resources whose location or role would change."""
+    nodes: tuple[BeforeAfter, ...]
+    explanation: tuple[str, ...] = ()
+    """The placement explanation for the requested resource."""
+
+    @property
+    def other_objections(self) -> tuple[str, ...]:
+        """Return `against` without its leading entries, one for each resource that would not run."""
+        return self.against[sum(each.is_missing for each in self.resources) :]
+
+
+def simulate_scenario(snapshot: Snapshot, steps: Sequence[Supposition], explain: str = "") -> Supposed:
+    """Simulate events, and optionally explain the placement of the resource `explain`.
+
+    Raise Failure for invalid input.
+    """
+    if len(steps) > STEPS_MAX:
+        raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be simulated, found {len(steps)}")
+    now, reading = snapshot.brief_status, snapshot.reading
+    copy = StatusCopy(reading.name, reading.document.to_bytes())
+    for step in steps:
+        inject_event(copy, snapshot.copy, step)
+    deeds = _run_transitions(copy) if steps else []
+    after = Snapshot(replace(reading, document=Document.from_bytes(copy.document), live=None, state=None))
+    then = after.brief_status
+    resources = tuple(_resources(now, then))
+    missing = [each.name for each in resources if each.is_missing]
+    waits = _unfenced(snapshot, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
+    disturbed = _disturbed(now, then, steps, missing)
+    against = (
+        *(f"{name} would be down" for name in missing),
+        *(
+            f"No device can fence {node}. Its resources would not fail over until you confirm that it is powered off"
+            for node in waits
+        ),
+        *([f"Interrupted: {_some(disturbed)}. Set resource-stickiness to keep services in place"] if disturbed else []),
+        *_quorum(now, then),
+    )
+    level = WRONG if missing else RISK if against else WELL
+    sentence = _sentence(steps, missing, waits, disturbed, moved=_moves_a_service(now, resources))
+    if steps and reading.part is not None:
+        level, sentence = RISK, "Unknown: the result depends on parts of the cluster that your ACL may hide"
+    return Supposed(
+        sentence=sentence,
+        level=level,
+        steps=tuple(steps),
+        against=against,
+        deeds=tuple(deeds),
+        resources=resources,
+        nodes=tuple(_nodes(now, then)),
+        explanation=tuple(text_lines(after.explanation(explain))) if explain else (),
+    )
+
+
+def _run_transitions(copy: StatusCopy) -> list[str]:
+    deeds: list[str] = []
+    for _ in range(ROUNDS_MAX):
+        done = [step.text for step in copy.run_transition() if not step.blocked]
+        if not done or done == deeds[-len(done) :]:
+            break
+        deeds += done
+    return deeds
+
+
+def _sentence(
+    steps: Sequence[Supposition], missing: list[str], waits: list[str], disturbed: list[str], *, moved: bool
+) -> str:
+    if not steps:
+        return "No events have been added yet"
+    if missing:
+        return f"No: {_some(missing)} would be down"
+    if waits:
+        return f"Not automatically: no device can fence {', '.join(waits)}"
+    if disturbed:
+        which = (
+            (f"{len(disturbed)} services on unaffected nodes") if disturbed[1:] else "one service on an unaffected node"
+        )
+        return f"Yes, but {which} would be interrupted"
+    return f"Yes: all running services would survive{', some after failover' if moved else ''}"
+
+
+def _some(names: list[str]) -> str:
+    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+
+
+def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposition], missing: list[str]) -> list[str]:
+    """Return the services that would move away from a node that is not part of the scenario."""
+    concerned = {step.name if step.kind == "node" else step.node for step in steps}
+    if "" in concerned:
+        return []  # Quorum and ticket events affect all nodes.
+    later = {each.name: {part.name: part.nodes for part in each.parts} for each in then.services}
+    return [
+        service.name
+        for service in now.services
+        if service.is_served and service.name not in missing and service.name in later
+        and any(
+            (part.single or part.promoted) and concerned.isdisjoint(part.nodes)
+            and not set(part.nodes) <= set(later[service.name].get(part.name, ()))
+            for part in service.parts
+        )
+    ]  # fmt: skip
+
+
+def _unfenced(snapshot: Snapshot, lost: list[str]) -> list[str]:
+    """Return the lost nodes for which no fence device is configured."""
+    if not snapshot.brief_status.summary.fencing_enabled or snapshot.reading.part is not None:
+        return []  # An ACL may hide the devices.
+    unreached = out_of_reach(snapshot.reading.document)
+    return [node for node in lost if node in unreached]
+
+
+def _quorum(now: ClusterStatus, then: ClusterStatus) -> Iterator[str]:
+    if now.summary.coordinator.quorate and not then.summary.coordinator.quorate:
+        yield "The remaining nodes would have no quorum"
+    if not now.summary.fencing_enabled:
+        yield "Fencing is disabled: a lost node may still write to shared disks"
+
+
+def _resources(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:
+    later = {view.id: view for view in then.resources}
+    for view in now.resources:
+        other = later.get(view.id)
+        before, after = _where(view), _where(other) if other is not None else "nowhere"
+        if before != after and not view.internal:
+            is_missing = _is_service(view) and bool(view.running_on()) and (other is None or not _serves(view, other))
+            yield BeforeAfter(view.id, before, after, is_missing)
+
+
+def _moves_a_service(now: ClusterStatus, places: Sequence[BeforeAfter]) -> bool:
+    services = {view.id for view in now.resources if _is_service(view) and view.running_on()}
+    return any(each.name in services and not each.is_missing for each in places)
+
+
+def _is_service(view: ResourceView) -> bool:
+    """Return whether a resource is a service rather than a fence device."""
+    return not view.agent.startswith("stonith:")
+
+
+def _serves(view: ResourceView, other: ResourceView) -> bool:
+    """Return whether a service is still available.
+
+    A clone needs one instance, and a promoted one if it had one. Other resources need all members that were running.
+    """
+    if view.kind in ("clone", "bundle"):
+        return bool(other.running_on()) and (not _promoted(view) or _promoted(other))
+    running = {each.id for each in view.primitives() if each.nodes}
+    return running <= {each.id for each in other.primitives() if each.nodes}
+
+
+def _promoted(view: ResourceView) -> bool:
+    return any(each.role == "Promoted" and each.nodes for each in view.primitives())
+
+
+def _where(view: ResourceView) -> str:
+    nodes = sorted({node.name for node in view.running_on()})
+    promoted = sorted({node.name for each in view.primitives() if each.role == "Promoted" for node in each.nodes})
+    return (", ".join(nodes) or "nowhere") + (f" (promoted on {', '.join(promoted)})" if promoted else "")
+
+
+def _nodes(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:
+    later = {view.name: view.state for view in then.nodes}
+    for view in now.nodes:
+        before, after = view.state, later.get(view.name, "unknown")
+        if before != after:
+            yield BeforeAfter(view.name, before, after)

@@ -1,0 +1,30 @@
+"""Chooses the member whose CIB the cluster adopts after an election."""
+
+from __future__ import annotations
+
+from cib.replication.version_history import HistoryPoint, Relation, choose, relation
+from crmd.dc.join import JoinMember
+
+
+def chosen_member(candidates: list[JoinMember], me: str) -> JoinMember:
+    """Return the member with the best CIB. `candidates` must be non-empty, and each must have sent a join request.
+
+    The CIB history decides (see `cib.replication.version_history.choose`). If configurations are equal, a running
+    controller's CIB beats one that was just read from disk, regardless of stamps. The disk copy has no status section,
+    so it would be a different document with the same version. The local CIB wins any remaining tie.
+    """
+    ordered = sorted(candidates, key=lambda entry: (_is_cold(entry), entry.member.name != me, entry.member.name))
+    best = ordered[choose([_point(entry) for entry in ordered], cold_start=all(map(_is_cold, ordered)))]
+    if not _is_cold(best):
+        return best
+    same = [one for one in ordered if not _is_cold(one) and relation(_point(one), _point(best)) is Relation.SAME]
+    return same[choose([_point(entry) for entry in same])] if same else best
+
+
+def _point(entry: JoinMember) -> HistoryPoint:
+    assert entry.request is not None, "a candidate must have sent a join request"
+    return entry.request.point
+
+
+def _is_cold(entry: JoinMember) -> bool:
+    return entry.request is not None and entry.request.cold

@@ -1,0 +1,145 @@
+"""Finds the actions of a transition graph that concern remote nodes, and removes the blocked ones (pure).
+
+A filter also removes every action that depends on a removed one. It returns the same object if it removes nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+
+from crmd.dc.remote.states import Block, Restriction
+from crmd.recorded.remote_connection_results import CONNECTION, CONNECTS
+from crmd.recorded.resources_left_running import activations, without
+from crmd.recorded.transition_actions import interval_ms, meta
+from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph
+
+
+def connection_of(action: Action) -> str | None:
+    """Return the name of the node if the action is an operation of a connection resource."""
+    resource = action.resource
+    if resource is None or action.kind != RSC_OP:
+        return None
+    agent = (resource.standard, resource.provider, resource.type)
+    return resource.id if agent == (CONNECTION.standard, CONNECTION.provider, CONNECTION.type) else None
+
+
+def starts_a_bundle(action: Action) -> bool:
+    """Return whether an action starts a container, an address or a connection of a bundle."""
+    return action.task == "start" and action.kind != PSEUDO_EVENT and BUNDLE_PART in (action.attributes or {})
+
+
+def connected_by(graph: Graph) -> set[str]:
+    """Return the nodes to which a graph connects."""
+    return {node for action in _actions(graph) if action.task in CONNECTS and (node := connection_of(action))}
+
+
+def changes_connections(graph: Graph) -> bool:
+    """Return whether a graph can change where a connection is known to be active.
+
+    A probe counts: after an interrupted move, the scheduler plans the recovery only once it has the probe's result.
+    """
+    return any(connection_of(action) and not interval_ms(action) for action in _actions(graph))
+
+
+def activates_in_container(graph: Graph) -> bool:
+    """Return whether a graph starts or promotes a promotable instance in a container. Relocated replicas await that."""
+    activating = (action for action in _actions(graph) if action.task in ("start", "promote"))
+    return any(meta(action, "physical_host") and meta(action, "promoted_max") for action in activating)
+
+
+def fenced_by(graph: Graph) -> set[str]:
+    """Return the nodes that a graph fences. A guest is fenced by stopping its launcher."""
+    return {action.node_name or "" for action in _actions(graph) if action.task == "stonith" and action.downed}
+
+
+def maintenance_changes(graph: Graph) -> list[tuple[str, str]]:
+    """Return the nodes that enter maintenance ("1") or leave it ("0")."""
+    return [change for action in _actions(graph) for change in action.maintenance or ()]
+
+
+def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], cluster_size: int) -> Graph:
+    """Return the graph without the actions that the restrictions, given by node, block."""
+    if not restrictions:
+        return graph
+    nodes = {block: {node for node, each in restrictions.items() if block in each.blocked} for block in Block}
+    blocked = _blocked_starts(graph, restrictions, nodes[Block.STARTS], cluster_size)
+    blocked |= _blocked_migration_checks(graph, nodes[Block.MIGRATION_CHECKS])
+    owners = {action.node_name for action in _connects(graph, nodes[Block.OWNER_SHUTDOWN])}
+    blocked |= {
+        action.id
+        for action in _actions(graph)
+        if (action.kind == RSC_OP and action.node_name in nodes[Block.OPERATIONS])
+        or (action.task == "stonith" and action.node_name in nodes[Block.FENCING])
+        or (action.task == "do_shutdown" and action.node_name in owners)
+        or connection_of(action) in nodes[Block.CONNECTION]
+    }
+    return _without(graph, blocked)
+
+
+def _blocked_starts(
+    graph: Graph, restrictions: Mapping[str, Restriction], nodes: Collection[str], cluster_size: int
+) -> set[int]:
+    """Return the blocked starts and promotions, except those that the connection to a blocking remote node needs.
+
+    Connections to guests and bundles get no exception: they do not reveal where a container is already running.
+    """
+    needed = _with_inputs(graph, (each for each in _connects(graph, nodes) if not meta(each, "container")))
+    sets = {restrictions[node].resources for node in nodes}
+    return {
+        action.id
+        for action in activations(graph, cluster_size)
+        if action.id not in needed and action.resource and any(action.resource.id in each for each in sets)
+    }
+
+
+def _blocked_migration_checks(graph: Graph, nodes: set[str]) -> set[int]:
+    """Return the stops and probes that a migrating resource could overtake, and the stops that prepare for them.
+
+    A probe that a blocking node's connection needs is allowed, or the node could never join.
+    """
+    checks = [action for action in _actions(graph) if not nodes.isdisjoint(action.migration_sources)]
+    if not checks:
+        return set()
+    needed = _with_inputs(graph, _connects(graph, nodes))
+    preparations = _with_inputs(graph, checks) & {action.id for action in _deactivations(graph)}
+    return {each.id for each in checks if each.task != "monitor" or each.id not in needed} | (preparations - needed)
+
+
+def without_stops(graph: Graph, nodes: Collection[str]) -> Graph:
+    """Return the graph without stops and demotions on these nodes, except those that a stop elsewhere waits for."""
+    stops = _deactivations(graph)
+    there = {each.id for each in stops if each.node_name in nodes or connection_of(each) in nodes}
+    return _without(graph, there - _with_inputs(graph, (each for each in stops if each.id not in there)))
+
+
+def without_bundles(graph: Graph) -> Graph:
+    """Return the graph without the starts of bundles."""
+    return _without(graph, {action.id for action in _actions(graph) if starts_a_bundle(action)})
+
+
+def _actions(graph: Graph) -> Iterator[Action]:
+    return (action for synapse in graph.synapses for action in synapse.actions)
+
+
+def _connects(graph: Graph, nodes: Collection[str]) -> list[Action]:
+    return [each for each in _actions(graph) if each.task in CONNECTS and connection_of(each) in nodes]
+
+
+def _deactivations(graph: Graph) -> list[Action]:
+    return [each for each in _actions(graph) if each.kind == RSC_OP and each.task in ("stop", "demote")]
+
+
+def _with_inputs(graph: Graph, actions: Iterable[Action]) -> set[int]:
+    """Return the ids of these actions and of all actions that they wait for."""
+    inputs = {action.id: synapse.inputs for synapse in graph.synapses for action in synapse.actions}
+    waiting = [action.id for action in actions]
+    found = set(waiting)
+    while waiting:
+        new = [each for each in inputs.get(waiting.pop(), ()) if each not in found]
+        found.update(new)
+        waiting += new
+    return found
+
+
+def _without(graph: Graph, blocked: set[int]) -> Graph:
+    return without(graph, blocked) if blocked else graph

@@ -1,0 +1,239 @@
+"""The observations from which incidents are built. Times are milliseconds since the epoch on the local clock."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from cib.configuration import bundle_nodes, fenceable_nodes
+from cib.document import Document
+from cib.typed_views.status_view import node_states, remote_states
+from cib.values.attribute_names import base_name
+from crmd import running_drill_record
+from crmd.alerts.remote_node_changes import RemoteNodeChange, RemoteWatch
+from crmd.events import CibPatched, CibReplaced, Effect, Event, FencingRecorded, FromHeartbeat, Paused
+from crmd.incidents.records import SILENT
+from crmd.remote_messages import silence_ms
+from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
+from pengine.causes.incident_events import Code, Occurrence, Result
+from stonith.messages import MANUAL, FenceRecord
+
+CLOCKS_APART_MS = 120_000
+"""Another node's timestamp is used only if it is within this distance of the local estimate."""
+
+
+class OperationEnded(Struct, frozen=True):
+    """An operation has ended, or a stop or demotion has been recorded as pending."""
+
+    at: int
+    began: int
+    """The earliest time at which the operation may have started."""
+    node: str
+    resource: str
+    task: str
+    interval_ms: int
+    has_failed: bool
+    exit_reason: str
+    key: str
+    rc: int = 0
+    status: int = 0
+    bundle: str = ""
+    part: str = ""
+    guest: str = ""
+    has_sibling: bool = False
+    """See `Result` for `bundle`, `part`, `guest` and `has_sibling`."""
+
+    @property
+    def failure(self) -> Occurrence:
+        """The description of the operation, if it failed."""
+        code = Code.OPERATION_FAILED
+        return Occurrence(code, self.node, self.resource, self.task, self.rc, self.status, detail=self.exit_reason)
+
+
+class NodeLost(Struct, frozen=True):
+    """A node has left without a clean shutdown."""
+
+    at: int
+    node: str
+    heard_at: int
+    why: str = ""
+    """For display. Empty if nothing is known except that its heartbeats stopped."""
+    inside: tuple[str, ...] = ()
+    """The bundle nodes whose containers ran on the lost node."""
+    is_guest: bool = False
+    was_fenced: bool = False
+    """Whether the loss was detected because the CIB records the guest node as fenced."""
+
+    @property
+    def event(self) -> Occurrence:
+        """The description of the loss."""
+        return Occurrence(Code.NODE_LOST, self.node, value=None if self.why else SILENT, detail=self.why)
+
+
+class OutOfView(Struct, frozen=True):
+    """The local node dropped out of the membership, for example after a pause. No other node may have recorded this."""
+
+    at: int
+    ran_at: int
+    """The last time at which the node is known to have been running."""
+    why: str
+
+
+class Fenced(Struct, frozen=True):
+    """An attempt to fence a node has ended."""
+
+    at: int
+    event: Occurrence
+    inside: tuple[str, ...] = ()
+    """See `NodeLost`."""
+    key: str = ""
+    """Identifies the fencing operation on all nodes."""
+
+    @property
+    def is_off(self) -> bool:
+        """Whether the fencing succeeded."""
+        return self.event.code != Code.FENCING_FAILED
+
+
+class FencingBegan(Struct, frozen=True):
+    """An attempt to fence a node has begun. `user` is empty if the scheduler ordered it."""
+
+    at: int
+    node: str
+    user: str = ""
+
+
+class NodeJoined(Struct, frozen=True):
+    """A node joined or rejoined the cluster."""
+
+    at: int
+    node: str
+
+
+class PeersRan(Struct, frozen=True):
+    """The controller of another member has been running since this time."""
+
+    at: int
+
+
+class DrillChanged(Struct, frozen=True):
+    """A live drill started, or ended if `mark` is None."""
+
+    at: int
+    mark: running_drill_record.DrillMark | None
+
+
+Fact = OperationEnded | NodeLost | OutOfView | FencingBegan | Fenced | NodeJoined | PeersRan | DrillChanged
+
+
+def fact_from_result(result: Result) -> OperationEnded:
+    """Convert an operation result that the scheduler process found in a CIB patch into an observation."""
+    entry = result.entry
+    latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
+    began = min(latest, named) if abs(latest - named) < CLOCKS_APART_MS else latest - 1000
+    task = "probe" if entry.operation == "monitor" and not entry.interval_ms else entry.operation
+    key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # Call IDs restart at boot.
+    resource = base_name(entry.resource)
+    return OperationEnded(
+        result.at_ms, began, entry.node, resource, task, entry.interval_ms, entry.has_failed, entry.exit_reason, key,
+        entry.rc, entry.status, result.bundle, result.part, result.guest, result.has_sibling,
+    )  # fmt: skip
+
+
+class FactCollector:
+    """Extracts membership, fencing and drill observations from the controller's events and effects."""
+
+    def __init__(self, deadtime_ms: int) -> None:
+        self._deadtime_ms = deadtime_ms
+        self._members: frozenset[str] | None = None
+        self._pause = (0, 0)
+        """When this controller's last long pause began and ended."""
+        self._fencing: set[str] = set()
+        """The fencing records seen as pending.
+
+        This separates new results from the history that a joining node receives.
+        """
+        self._remotes = RemoteWatch()
+        self._drill: running_drill_record.DrillMark | None = None
+
+    def facts(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> Iterator[Fact]:
+        """Yield the observations in an event and its effects. `now` is the time `at` on the monotonic clock."""
+        if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
+            yield from self._from_view(event.message, document, at, now)
+        elif isinstance(event, FromHeartbeat) and isinstance(event.message, Welcome) and event.message.view:
+            self._members = frozenset(event.message.view.names)
+        elif isinstance(event, Paused):
+            self._pause = at - event.duration_ms, at
+        elif isinstance(event, FromHeartbeat) and isinstance(event.message, ViewLost) and self._members:
+            began, ended = self._pause
+            why = event.message.reason.replace("this node", "the node")  # The text is also shown on other nodes.
+            yield OutOfView(at, began if at - ended <= self._deadtime_ms else at, why)
+        elif isinstance(event, FromHeartbeat) and isinstance(event.message, SettingsChanged):
+            self._deadtime_ms = event.message.settings.deadtime_ms
+        for effect in effects:
+            if isinstance(effect, FencingRecorded):
+                yield from self._from_fencing_record(effect.record, document, at)
+            may_differ = isinstance(effect, CibReplaced) or (
+                isinstance(effect, CibPatched) and effect.patch.changes_configuration
+            )
+            if may_differ and (mark := running_drill_record.read(document)) != self._drill:
+                self._drill = mark
+                yield DrillChanged(at, mark)
+
+        for news in self._remotes.changes(effects, document):
+            yield from self._from_remote_change(news, document, at)
+
+    def _from_remote_change(self, news: RemoteNodeChange, document: Document, at: int) -> Iterator[Fact]:
+        node = news.node
+        if node in bundle_nodes(document):
+            return  # The failure of its container or host is recorded instead.
+        if news.what == "came":
+            yield NodeJoined(at, node)
+        if news.what == "fenced" and node in fenceable_nodes(document):
+            return  # The fencing record reports this loss.
+        if news.what in ("lost", "fenced"):
+            # One timeout passed before the link was lost, and another during reconnection.
+            heard_at, is_guest = at - 2 * silence_ms(self._deadtime_ms), node not in fenceable_nodes(document)
+            yield NodeLost(at, node, heard_at, news.why, _inside(document, node), is_guest, news.what == "fenced")
+
+    def _from_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
+        before, self._members = self._members, frozenset(message.view.names)
+        heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
+        for node in message.lost:
+            if _was_released(document, node):
+                continue
+            why = unheard(node, message.deaf) or ("it restarted" if node in self._members else "")
+            yield NodeLost(at, node, heard_at, why, _inside(document, node))
+        for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):
+            yield NodeJoined(at, node)
+
+    def _from_fencing_record(self, record: FenceRecord, document: Document, at: int) -> Iterator[Fact]:
+        if record.action == "on":
+            return
+        node, user = record.target, "" if record.why else record.client
+        if not record.state.is_over:
+            self._fencing.add(record.key)
+            yield FencingBegan(at, node, user)
+            return
+        is_new = record.key in self._fencing or abs(record.completed_at * 1000 - at) < 2000
+        self._fencing.discard(record.key)
+        if not is_new:
+            return
+        if not record.state.succeeded:
+            event = Occurrence(Code.FENCING_FAILED, node, user=user, value=record.state.value, detail=record.reason)
+        elif record.device == MANUAL:
+            event = Occurrence(Code.CONFIRMED_OFF, node, user=record.client)
+        else:
+            event = Occurrence(Code.FENCED, node, user=user)
+        yield Fenced(at, event, _inside(document, node), record.key)
+
+
+def _was_released(document: Document, node: str) -> bool:
+    """Return whether the DC has confirmed a node's shutdown. The next view can overtake its leave announcement."""
+    rows = (row for row in node_states(document) if row.uname == node)
+    return any(row.in_ccm and row.expected == "down" and row.join != "pending" for row in rows)
+
+
+def _inside(document: Document, host: str) -> tuple[str, ...]:
+    return tuple(each.name for each in remote_states(document) if each.host == host)

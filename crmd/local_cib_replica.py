@@ -1,0 +1,290 @@
+"""Connects the CIB replica to the controller, and separates the DC's own changes from external ones.
+
+The DC already knows the meaning of its own writes. Any other change is analysed and may abort the transition.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from cib.configuration import voters
+from cib.document import Document
+from cib.patches.patch import Patch
+from cib.replica import Replica
+from cib.replica_messages import Decided, Outcome, ReplicaMessage, Settled
+from cib.replication.background_validation import BackgroundResult, Examine, PatchCopy, ReadDocument, TryOut
+from cib.replication.events import (
+    Adopt,
+    Adopted,
+    AdoptionEnded,
+    Changed,
+    ClientWrite,
+    Committed,
+    Diverged,
+    InStep,
+    MessageFrom,
+    Persist,
+    RoleChanged,
+    SendTo,
+    StoreEvent,
+    WriteDone,
+)
+from cib.replication.events import Effect as ReplicaEffect
+from cib.replication.events import Event as ReplicaEvent
+from cib.replication.version_history import HistoryPoint
+from cib.replication.write_sequencer import COMMIT_TIMER
+from cib.requests import Request
+from crmd.dc.outbox import Purpose
+from crmd.events import CibPatched, CibReplaced
+from crmd.outbox import Outbox, SendToMembers
+from crmd.peer_messages import OfReplica, Term
+from crmd.recorded.cib_view import CibView
+from crmd.serving.requests import ToolWrite
+from heartbeat.messages import Quorum
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
+from ipc.timers import CancelTimer, SetTimer, TimerFired
+
+# Origins of writes
+
+
+class DcWrite(msgspec.Struct, frozen=True, tag=True):
+    """Identifies a write that the local DC made in `term`."""
+
+    term: Term
+    purpose: Purpose
+
+
+class NodeWrite(msgspec.Struct, frozen=True, tag=True):
+    """Identifies a write that the local node makes about itself, and whose result is ignored."""
+
+
+class MarkWrite(msgspec.Struct, frozen=True, tag=True):
+    """Identifies the write of this node's left-running mark. `key` belongs to the DC's shutdown action."""
+
+    key: str
+
+
+Writer = DcWrite | ToolWrite | NodeWrite | MarkWrite
+
+
+# Effects for the other components
+
+
+class WriteEnded(msgspec.Struct, frozen=True, tag=True):
+    """Effect: a CIB write was applied or rejected."""
+
+    writer: Writer
+    outcome: Outcome
+
+
+class OthersChanged(msgspec.Struct, frozen=True, tag=True):
+    """Effect: the CIB changed other than by the DC's own status updates."""
+
+    patch: Patch
+
+
+class ConfigurationHere(msgspec.Struct, frozen=True, tag=True):
+    """Effect: the configuration may have changed."""
+
+
+class ReplicaInStep(msgspec.Struct, frozen=True, tag=True):
+    """Effect: this member's CIB is now in sync with the DC's."""
+
+    view: int
+    round: int
+
+
+class CibAdopted(msgspec.Struct, frozen=True, tag=True):
+    """Effect: the local replica adopted the chosen CIB or, if `ok` is false, could not parse it."""
+
+    ok: bool
+
+
+class NodesCommitted(msgspec.Struct, frozen=True, tag=True):
+    """Effect on the DC: a configuration with these voters is now durable."""
+
+    nodes: tuple[str, ...]
+
+
+CibEffect = WriteEnded | OthersChanged | ConfigurationHere | ReplicaInStep | CibAdopted | NodesCommitted
+
+
+class LocalReplica:
+    """Drives the local CIB replica and tracks the origin of each pending write."""
+
+    def __init__(self, outbox: Outbox[CibEffect], replica: Replica, cib: CibView) -> None:
+        self._outbox = outbox
+        self._replica = replica
+        self._cib = cib
+        self._writes: dict[int, Writer] = {}
+        self._last = 0
+        self._commit_due = False
+
+    @property
+    def document(self) -> Document:
+        """The current CIB."""
+        return self._replica.document
+
+    @property
+    def point(self) -> HistoryPoint:
+        """The replica's position in the CIB's history."""
+        return self._replica.point
+
+    @property
+    def disk_failure(self) -> str:
+        """The error from the last attempt to write the CIB to disk, or empty if it succeeded."""
+        return self._replica.disk_failure
+
+    def write(
+        self,
+        writer: Writer,
+        requests: tuple[Request, ...],
+        now: Milliseconds,
+        *,
+        user: str = "",
+        client: str = "crmd",
+        force: bool = False,
+    ) -> None:
+        """Submit a CIB write, whose result is reported by `WriteEnded`. An empty write succeeds immediately."""
+        if not requests:
+            self._outbox.put(WriteEnded(writer, Outcome(self._replica.document.version)))
+            return
+        self._last += 1
+        self._writes[self._last] = writer
+        # The DC's writes must not outlive its term, so they are never validated in the background (see `commit`). A
+        # node's writes about itself are equally small, and must not fail because of `cib.tree.size_limit`.
+        at_once = not isinstance(writer, ToolWrite)
+        self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
+
+    def role(self, event: RoleChanged, now: Milliseconds) -> None:
+        """Set the replica's role, which determines the node that sequences writes."""
+        self._dispatch(event, now)
+
+    @property
+    def settled(self) -> tuple[Settled, ...]:
+        """The recent writes that the CIB already contains, used to detect duplicates."""
+        return self._replica.settled
+
+    def adopt(self, document: bytes, point: HistoryPoint, settled: tuple[Settled, ...], now: Milliseconds) -> None:
+        """Replace the local CIB with the one that was chosen during the join."""
+        self._dispatch(Adopt(document, point, settled), now)
+
+    def peer(self, sender: str, message: ReplicaMessage, now: Milliseconds) -> None:
+        """Pass a message from another member's replica to the local one."""
+        self._dispatch(MessageFrom(sender, message), now)
+
+    def done(self, event: StoreEvent | BackgroundResult, now: Milliseconds) -> None:
+        """Pass the result of a disk write or a background validation to the replica."""
+        self._dispatch(event, now)
+
+    def fired(self, name: str, now: Milliseconds) -> None:
+        """Pass an expired timer to the replica."""
+        self._dispatch(TimerFired(name), now)
+
+    @property
+    def commit_due(self) -> bool:
+        """Whether any writes are waiting for `commit`."""
+        return self._commit_due
+
+    def commit(self, now: Milliseconds) -> None:
+        """Apply the pending writes as one patch.
+
+        This happens during the event that produced them, so no write of a DC outlives its term. Otherwise the next DC
+        could apply it, and mark a node as down that has rejoined since.
+        """
+        self._commit_due = False
+        self._dispatch(TimerFired(COMMIT_TIMER), now)
+
+    def _dispatch(self, event: ReplicaEvent, now: Milliseconds) -> None:
+        """Pass an event to the replica and translate its effects."""
+        effects = self._replica.handle(event, now)
+        heard: list[CibEffect] = []
+        for index, effect in enumerate(effects):
+            match effect:
+                case SendTo(members, message):
+                    if members:
+                        self._outbox.put(SendToMembers(members, OfReplica(message)))
+                case Examine() | TryOut() | ReadDocument() | PatchCopy() | Persist() | Diverged():
+                    self._outbox.put(effect)
+                case AdoptionEnded(ok):
+                    heard.append(CibAdopted(ok))
+                case WriteDone(identity, outcome):
+                    writer = self._writes.pop(identity, None)
+                    if writer is not None:
+                        heard.append(WriteEnded(writer, outcome))
+                case Changed(patch, version):
+                    self._outbox.put(CibPatched(patch, version))
+                    if patch.changes_configuration:
+                        heard.append(ConfigurationHere())
+                    if patch.changes_configuration or not self._is_own(effects[index + 1 :]):
+                        heard.append(OthersChanged(patch))
+                case Adopted(version):
+                    self._outbox.put(CibReplaced(version))
+                    heard.append(ConfigurationHere())
+                case InStep(view, round_):
+                    heard.append(ReplicaInStep(view, round_))
+                case Committed(configuration):
+                    document = self._replica.document
+                    if document.version.configuration == configuration:
+                        heard.append(NodesCommitted(voters(document)))
+                case SetTimer(name) if name == COMMIT_TIMER:
+                    self._commit_due = True
+                case SetTimer() | CancelTimer() | Note():
+                    self._outbox.put(effect)
+        # Storage and replication must precede this node's own reaction to a change.
+        for each in heard:
+            self._outbox.put(each)
+
+    def _is_own(self, after: list[ReplicaEffect]) -> bool:
+        """Return whether a status patch contains only the DC's own writes, judging by the results that follow it."""
+        own = False
+        for effect in after:
+            if isinstance(effect, Changed):
+                break
+            if isinstance(effect, WriteDone):
+                if not isinstance(self._writes.get(effect.id), DcWrite):
+                    return False
+                own = True
+            if isinstance(effect, SendTo) and isinstance(effect.message, Decided):
+                return False
+        return own
+
+
+def dc_role(
+    term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int, confirmed_in: int = 0
+) -> RoleChanged:
+    """Return the role of the DC's replica. It allows configuration writes only if enough voters reported their history.
+
+    `told` is the number of voters that did. In a partition with exactly half of the votes, every voter must report and
+    take part, because any of them could be the only overlap with an earlier majority. `confirmed_in` is the view in
+    which the chosen history was last confirmed.
+    """
+    majority = quorum.basis == "majority"
+    taking_part = sum(name in votes for name in members)
+    enough = 2 * told > len(votes) if majority else quorum.votes <= max(1, min(told, taking_part))
+    return RoleChanged(
+        "dc",
+        term.dc,
+        term.view,
+        term.round,
+        members,
+        votes,
+        quorum.quorate,
+        majority,
+        quorum.allows_writes(confirmed_in) and enough,
+    )
+
+
+def member_role(term: Term, votes: tuple[str, ...], quorum: Quorum) -> RoleChanged:
+    """The role of a replica that follows a DC."""
+    return RoleChanged(
+        "member",
+        term.dc,
+        term.view,
+        term.round,
+        votes=votes,
+        quorate=quorum.quorate,
+        majority=quorum.basis == "majority",
+        config_writes=quorum.config_writes,
+    )

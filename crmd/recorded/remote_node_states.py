@@ -1,0 +1,161 @@
+"""Reads and writes the `node_state` entries of remote, guest and bundle nodes.
+
+The format is Pacemaker's. `in_ccm` is set from the join until the node is known to run no resources. Losing the
+connection does not clear it.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cib import status
+from cib.requests import Request
+from cib.typed_views.status_view import RemoteStateView, erased_resources, remote_state
+from cib.values.attribute_names import SHUTDOWN
+from crmd.recorded import last_known_roles, live_migrations, shutdown_locks
+from crmd.recorded.cib_view import CibView
+from crmd.recorded.operation_history import kept
+from lrmd.messages import OperationStatus, ResourceTable
+
+STOPPED_THERE = "its cluster software was stopped"
+"""The absence reason of a remote node that shut down cleanly. It is stored and compared, so it must not change."""
+
+
+class Container(NamedTuple):
+    """The host and container in which a bundle node's agents run."""
+
+    host: str
+    resource: str
+    """The ID of the container resource."""
+
+
+def state_of(cib: CibView, name: str) -> RemoteStateView:
+    """Return a remote node's recorded state, which is empty if the node was never seen."""
+    return remote_state(cib.document, name) or RemoteStateView(name)
+
+
+def joined(cib: CibView, name: str, incarnation: int, *, stopping: bool, runs_resources: bool) -> list[Request]:
+    """Record that a remote node has joined.
+
+    A restart of its daemon deletes its transient attributes, unless it is in maintenance or its resources kept
+    running. Some agents set their promotion score only when they start.
+    """
+    state, attributes = state_of(cib, name), cib.transient(name)
+    requests = []
+    if not state.in_ccm or state.life != incarnation:
+        requests.append(_up(cib, name, life=str(incarnation)))
+        if attributes and not state.in_maintenance and not (state.in_ccm and runs_resources):
+            requests.append(status.delete_transient_attributes(name))
+    if stopping:
+        return [*requests, *cib.request_shutdown(name)]
+    return [*requests, *cib.delete_transient(name, attributes.keys() & {SHUTDOWN})]
+
+
+def in_container(cib: CibView, name: str, container: Container) -> list[Request]:
+    """Record that a bundle node is up.
+
+    `last_host` is kept when the container stops, so that the scheduler knows where its data is.
+    """
+    state = state_of(cib, name)
+    if state.in_ccm and (state.host, state.container) == container:
+        return []
+    return [_up(cib, name, host=container.host, container=container.resource, last_host=container.host)]
+
+
+def _up(cib: CibView, name: str, **values: str) -> Request:
+    return status.update_remote_state(name, in_ccm=str(cib.wall), node_fenced="0", emptied="0", absent="", **values)
+
+
+def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
+    """Return the requests that replace a remote node's history with its executor's table, if they differ."""
+    unprobed = {each.resource for each in last_known_roles.unprobed(name, table)}
+    if _is_recorded(cib, name, table) and unprobed == erased_resources(cib.document, name):
+        return []
+    return [*cib.replace_history(name, table), *shutdown_locks.kept(cib, name)]
+
+
+def _is_recorded(cib: CibView, name: str, table: ResourceTable) -> bool:
+    """Return whether the CIB matches the table, with no extra entries and the newest result of each operation."""
+    entries = cib.history(name)
+    recorded = {(each.resource, each.call_id, each.rc, each.status, each.last_rc_change) for each in entries}
+    known = set()
+    for state in table.resources:
+        newest: dict[int, tuple[str, int, int, int, int]] = {}
+        for result in () if state.unknown else kept(state):
+            key = (state.resource, result.call_id, result.exit_code, int(result.status), result.changed_at)
+            known.add(key)
+            place = result.operation.interval_ms
+            newest[place] = max(newest.get(place, key), key, key=lambda each: (each[1], each[4]))
+        if not recorded.issuperset(newest.values()):
+            return False
+    # A monitor that a stop cancelled stays in the CIB and is ignored.
+    singles: dict[str, int] = {}
+    for each in entries:
+        if not each.interval_ms:
+            singles[each.resource] = max(singles.get(each.resource, 0), each.call_id)
+    return all(
+        (each.resource, each.call_id, each.rc, each.status, each.last_rc_change) in known
+        or (
+            each.interval_ms and each.status != OperationStatus.PENDING and each.call_id < singles.get(each.resource, 0)
+        )
+        for each in entries
+    )
+
+
+def released(cib: CibView, name: str) -> list[Request]:
+    """Return the requests that record a cleanly stopped connection.
+
+    A node that shut down is absent until it answers.
+    """
+    state, attributes = state_of(cib, name), cib.transient(name)
+    requests = [status.update_remote_state(name, in_ccm="0", absent=STOPPED_THERE if SHUTDOWN in attributes else "")]
+    if state.in_maintenance:
+        return [*requests, *cib.delete_transient(name, (SHUTDOWN,))]
+    return [*requests, status.delete_transient_attributes(name)]
+
+
+def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:
+    """Return the requests that record a remote node as down and delete its history and transient attributes."""
+    return [
+        status.update_remote_state(
+            name, in_ccm="0", emptied="1", host="", node_fenced=str(cib.wall) if fenced else "0"
+        ),
+        *live_migrations.lost_with(cib, name),
+        status.delete_history(name),
+        status.delete_transient_attributes(name),
+    ]
+
+
+def absent(name: str, why: str) -> list[Request]:
+    """Return the request that marks a remote node as absent, so that it is neither connected nor fenced."""
+    return [status.update_remote_state(name, in_ccm="0", absent=why)]
+
+
+def unused(name: str, why: str) -> list[Request]:
+    """Return the request that marks a remote node as absent before its first use.
+
+    A node that was never seen is not recorded as down, because resources may be running on it.
+    """
+    return [status.update_remote_state(name, absent=why)]
+
+
+def clear_absence(cib: CibView, name: str) -> list[Request]:
+    """Return the request that clears a remote node's absence, so that the cluster connects to it again."""
+    return [status.update_remote_state(name, absent="")] if state_of(cib, name).absent else []
+
+
+def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
+    """Return the requests that record remote nodes as entering ("1") or leaving ("0") maintenance."""
+    return [
+        status.update_remote_state(name, node_in_maintenance=value, **({"unleased": "1"} if value == "1" else {}))
+        for name, value in changes
+    ]
+
+
+def leased(cib: CibView, name: str) -> list[Request]:
+    """Return the request that records a remote node's active lease.
+
+    A report during maintenance is stale and ignored.
+    """
+    state = state_of(cib, name)
+    return [status.update_remote_state(name, unleased="0")] if state.unleased and not state.in_maintenance else []

@@ -1,0 +1,123 @@
+"""Reads and writes the CIB record of a running live drill, which describes the drill and how to undo it.
+
+The mark is the target node's `drill` attribute. It is acknowledged as a configuration change before the drill acts, so
+every future DC has it and every member treats the resulting outage as planned. Its ID is fixed, which allows only one
+drill at a time.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Literal, get_args
+from urllib.parse import parse_qsl, urlencode
+
+import msgspec
+
+from cib.configuration import attribute_places, node_id, nodes
+from cib.document import Document
+from cib.property_requests import add_remote_node, set_node_attribute
+from cib.requests import Request
+from cib.status import tag
+from cib.values.attribute_names import DRILL, DRILL_STANDBY
+
+Kind = Literal["move", "stop", "reset"]
+KINDS: tuple[Kind, ...] = get_args(Kind)
+
+ALIVE = "drill-alive"
+"""The private attribute that the drill command increments on its node as a keepalive."""
+SILENCE_MS = 20_000
+"""The drill command is considered dead after this long without a keepalive."""
+RETURN_MS = 900_000
+"""How long to wait for the drilled node to rejoin."""
+START_EVERY_MS = 10_000
+
+_PAIR, _STANDBY = "drill-under-way", "standby"
+_SETS = "/cib/configuration/nodes/node/instance_attributes"
+_OWN_SET = re.compile(r"drill-(\w+)", re.ASCII)
+
+
+class DrillMark(msgspec.Struct, frozen=True):
+    """The description of a running live drill."""
+
+    key: str
+    """A unique alphanumeric ID."""
+    kind: Kind
+    node: str
+    user: str
+    origin: str
+    """The node on which the drill command runs."""
+    began: int
+    """The start time in seconds since the epoch."""
+    standby: str = "off"
+    """The value of the node's `standby` attribute before the drill."""
+    by_ssh: bool = False
+    """Whether the node's software can be started over ssh."""
+
+    @property
+    def text(self) -> str:
+        """A short description of the drill for log messages."""
+        return f"drill --{self.kind} {self.node} by {self.user}"
+
+
+def read(document: Document) -> DrillMark | None:
+    """Return the running drill, or None. A malformed mark, for example one edited by hand, is ignored."""
+    section = document.section("nodes")
+    found = f"node/instance_attributes/nvpair[@id='{_PAIR}']"
+    pair = section.find(found) if section is not None else None
+    holder = pair.getparent() if pair is not None else None
+    node = holder.getparent() if holder is not None else None
+    if pair is None or holder is None or node is None or not (own := _OWN_SET.fullmatch(holder.get("id", ""))):
+        return None
+    values = dict(parse_qsl(pair.get("value", ""), separator=" ")) | {"key": own[1], "node": node.get("uname", "")}
+    try:
+        return msgspec.convert(values, DrillMark, strict=False)
+    except msgspec.ValidationError:
+        return None
+
+
+def write(document: Document, mark: DrillMark) -> list[Request]:
+    """Return the requests that create the drill's mark. The CIB rejects them if another drill is running."""
+    values = {name: getattr(mark, name) for name in ("kind", "user", "origin", "began", "standby")}
+    value = urlencode(values | {"by_ssh": int(mark.by_ssh)}).replace("&", " ")
+    has_entry = any(each.uname == mark.node for each in nodes(document))
+    return [
+        *([] if has_entry else [add_remote_node(mark.node)]),
+        set_node_attribute(node_id(document, mark.node), DRILL, value, _set_id(mark), _PAIR),
+    ]
+
+
+def hold(document: Document, mark: DrillMark) -> list[Request]:
+    """Return the requests that put the node in standby. They fail if the mark is gone, as nothing would undo them."""
+    node = node_id(document, mark.node)
+    places = attribute_places(document, node, _STANDBY) or ((_set_id(mark), ""),)
+    is_there = Request("modify", xpath=_own_set(mark), xml=f"{tag('nvpair', [('id', _PAIR)])}/>".encode())
+    return [is_there, *(set_node_attribute(node, _STANDBY, DRILL_STANDBY, *place) for place in places)]
+
+
+def release(document: Document, mark: DrillMark) -> list[Request]:
+    """Return the requests that end the drill's standby, if it is still set."""
+    requests = []
+    for holder, pair in attribute_places(document, node_id(document, mark.node), _STANDBY):
+        path = f"{_SETS}/nvpair[@id='{pair}'][@value='{DRILL_STANDBY}']"
+        if not document.root.xpath(path):
+            continue
+        before = f"{tag('nvpair', [('id', pair), ('value', mark.standby)])}/>".encode()
+        requests.append(
+            Request("delete", xpath=path) if holder == _set_id(mark) else Request("modify", xpath=path, xml=before)
+        )
+    return requests
+
+
+def erase(document: Document, mark: DrillMark) -> list[Request]:
+    """Return the requests that remove the drill's mark and standby from the configuration."""
+    own = _own_set(mark)
+    paths = (f"{own}/nvpair[@id='{_PAIR}']", f"{own}[not(*)]")
+    return [*release(document, mark), *(Request("delete", xpath=path) for path in paths)]
+
+
+def _set_id(mark: DrillMark) -> str:
+    return f"drill-{mark.key}"
+
+
+def _own_set(mark: DrillMark) -> str:
+    return f"{_SETS}[@id='{_set_id(mark)}']"

@@ -1,0 +1,102 @@
+"""`crm_resource -O` and `-o`: list the operations in the resource history."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+
+from cib.document import Document
+from crmsh.invocation.tool_runner import ToolCall
+from ipc import exit_codes
+from manage.cib_backend import Backend
+from manage.status.model import ResourceView
+from manage.status.reader import read_status
+from manage.status.result_codes import status_text
+from manage.status.text_layout import format_timestamp
+from pengine.document.cluster_state import HistoryEntry
+from pengine.local_timezone import process_zone
+from pengine.status.operation_history_order import active_range, sort_entries
+from pengine.unpack import unpack
+
+_PENDING = 193
+
+
+def _recorded(
+    data: Document | bytes, resource: str, node: str, everything: bool
+) -> Iterator[tuple[str, str, str, ResourceView | None, HistoryEntry]]:
+    """Yield the node, resource, operation key, resource view and result of each recorded operation, oldest first.
+
+    An empty `resource` or `node` matches all. Unless `everything` is set, skip stopped resources and operations before
+    the last start.
+    """
+    document = Document.of(data)
+    views = {p.id: p for r in read_status(data).resources for p in r.primitives()}
+    for state in unpack(document, process_zone()).node_status:
+        name = state.name or state.id or ""
+        for history in state.resources:
+            if (node and name != node) or (resource and history.id != resource):
+                continue
+            entries = sort_entries(history.entries)
+            start, stop = active_range(entries)
+            if not everything and start < stop:
+                continue
+            for place, entry in enumerate(entries):
+                if everything or place >= start:
+                    yield name, history.id, entry.key, views.get(history.id), entry
+
+
+def _times(data: Document | bytes) -> dict[tuple[str, str], str]:
+    """Return the execution times in milliseconds, keyed by node name and history entry id."""
+    found: dict[tuple[str, str], str] = {}
+    for entry in Document.of(data).root.iter("lrm_rsc_op"):
+        state = next(entry.iterancestors("node_state"), None)
+        if state is not None:
+            found[state.get("uname", ""), entry.get("id", "")] = entry.get("exec-time", "")
+    return found
+
+
+def _status_label(entry: HistoryEntry) -> str:
+    status = status_text(entry.status or 0)
+    return {"complete": "Done", "pending": "Pending"}.get(status, status)
+
+
+def operation_lines(
+    data: Document | bytes, resource: str = "", node: str = "", *, everything: bool = False
+) -> list[str]:
+    """Return one line per operation, in crm_resource's format."""
+    times = _times(data)
+    lines = []
+    for where, name, key, view, entry in _recorded(data, resource, node, everything):
+        head = f"{view.id}\t({view.agent}):\t {view.role}" if view else name
+        rc = entry.rc if entry.rc is not None else _PENDING
+        since = f", last-rc-change='{format_timestamp(entry.last_change)}'" if entry.last_change else ""
+        took = times.get((where, entry.id)) or "0"
+        lines.append(
+            f"{head}: {key} (node={where}, call={entry.call_id}, rc={rc}{since}, exec={took}ms): {_status_label(entry)}"
+        )
+    return lines
+
+
+def history(call: ToolCall, backend: Backend) -> int:
+    """Print the recorded operations as text or XML."""
+    given, data = call.given, backend.read()
+    resource, node, everything = given.get("resource"), given.get("node"), given.has("list-all-operations")
+    if not call.as_xml:
+        lines = operation_lines(data, resource, node, everything=everything)
+        sys.stdout.write("".join(f"{line}\n" for line in lines))
+        return exit_codes.OK
+    times = _times(data)
+    recorded = list(_recorded(data, resource, node, everything))
+    if not recorded:
+        return exit_codes.OK  # the schema does not allow an empty `operations` element
+    listed = call.root.add("operations")
+    for where, name, key, view, entry in recorded:
+        standard, _, rest = view.agent.partition(":") if view else ("", "", "")
+        listed.add(
+            "operation", op=key, node=where, call=entry.call_id,
+            rc=entry.rc if entry.rc is not None else _PENDING, status=_status_label(entry), rsc=name if view else None,
+            agent=f"{standard}{':' if ':' in rest else '::'}{rest}" if view else None,
+            last__rc__change=format_timestamp(entry.last_change) if entry.last_change else None,
+            exec__time=(times.get((where, entry.id)) or "0") if entry.last_change else None,
+        )  # fmt: skip
+    return exit_codes.OK

@@ -1,0 +1,70 @@
+"""Detects which nodes of a backed-up cluster are still running, before a restore.
+
+The cluster treats a machine with a node's name and key as that node restarted, with no active resources. If the
+original machine were still running, its services would be started a second time.
+"""
+
+from __future__ import annotations
+
+import select
+import socket
+import time
+from collections.abc import Iterable, Mapping
+from contextlib import ExitStack, suppress
+
+import msgspec
+
+from heartbeat.config.authkeys import AuthKeys
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.crypto.datagram_auth import DATAGRAM_BYTES_MAX, DatagramOpener, DatagramRefused
+from heartbeat.network.links import LinkError, open_links
+from heartbeat.packets import Heartbeat, Packet
+from ipc import exit_codes
+from ipc.transport.safe_decoding import msgpack_decoder
+from manage.common.tool_error import Failure
+
+_BEATS = 3
+_CONNECT_S = 3.0
+
+
+def listen_for_heartbeats(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
+    """Listen passively for a few keepalive intervals, and return each node's latest heartbeat. Raises Failure."""
+    opener, found = DatagramOpener(keys), dict[str, Heartbeat]()
+    with ExitStack() as stack:
+        try:
+            links = {stack.enter_context(link.socket): link.name for link in open_links(config.links, None)}
+        except LinkError as error:
+            raise Failure(
+                exit_codes.CONFIG, f"cannot open a cluster link from the backup on this machine: {error}"
+            ) from None
+        until = time.monotonic() + _BEATS * config.keepalive / 1000
+        while (left := until - time.monotonic()) > 0:
+            for ready in select.select(list(links), [], [], left)[0]:
+                with suppress(OSError, DatagramRefused, msgspec.MsgspecError):  # Another cluster may use the same port.
+                    opened = opener.open(ready.recv(DATAGRAM_BYTES_MAX), links[ready])
+                    if isinstance(packet := msgpack_decoder(Packet)(opened.payload), Heartbeat):
+                        found[opened.sender.name] = packet
+    return found
+
+
+def running_corosync_nodes(config: HaConfig, others: Mapping[str, Iterable[str]]) -> dict[str, bool]:
+    """Map each running peer to whether the running peers are a majority of all peers."""
+    running = [name for name, addresses in others.items() if reachable_addresses(config, addresses)]
+    return dict.fromkeys(running, 2 * len(running) > len(others))
+
+
+def reachable_addresses(config: HaConfig, addresses: Iterable[str]) -> list[str]:
+    """Return the addresses that accept connections on the cluster's TCP port.
+
+    This also finds nodes that send no heartbeats to this machine's address.
+    """
+    ports = {config.streamport or link.port for link in config.links} or {config.streamport or config.udpport}
+    return [address for address in addresses if any(_connects(address, port) for port in ports)]
+
+
+def _connects(address: str, port: int) -> bool:
+    try:
+        socket.create_connection((address, port), _CONNECT_S).close()
+    except OSError:
+        return False
+    return True

@@ -1,0 +1,282 @@
+"""Changes corosync.conf or Corosync's key on all members without downtime.
+
+Each member first confirms that it has the expected file and that its Corosync accepts the new one. Corosync is reloaded
+only after all members have written the file. An interrupted command can safely be repeated.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import reduce
+
+from cib.document import Document
+from crmd.client import Client, ClientError
+from crmd.messages import FilesChanged
+from heartbeat.config.corosync_conf import Section, config_digest, encoded, parse, with_value
+from heartbeat.crypto.key_wrapping import wrap_key
+from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
+from host.corosync import local_corosync, node_list
+from host.corosync.config_change_risks import Risk, RunningCluster, file_risks, reload_risks
+from ipc import exit_codes
+from manage.actions.watchdog_fencing import relied_on
+from manage.common.tool_error import Failure
+
+ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
+_KNET = ("", "knet")
+_IN_FORCE_S = 30.0
+_POLL_S = 0.2
+_FORCIBLE = ("timing", "fencing")
+"""The risks that do not stop a service at once, so that an administrator may accept them."""
+_EXIT_CODES = {"startup": exit_codes.CONFIG, "quorum": exit_codes.QUORUM, "timing": exit_codes.ERROR}
+
+
+def refuse(risks: Sequence[Risk], *, can_force: bool) -> None:
+    """Raise a Failure that lists the risks, if there are any."""
+    if risks:
+        first, *others = dict.fromkeys(risk.text for risk in risks)
+        last = "Nothing was changed." + " Use 'crm -F' to make the change anyway." * can_force
+        code = _EXIT_CODES.get(risks[0].kind, exit_codes.UNSAFE)
+        raise Failure(code, first, tuple(f"  {line}" for line in (*others, last)))
+
+
+def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
+    """Return each member's Corosync state from the response to a dry run."""
+    told = {each.node: each.taken.now for each in answer.members}
+    return {node: now.ring for node, now in told.items() if now is not None and now.ring is not None}
+
+
+class Rollout:
+    """One cluster-wide change, based on the local corosync.conf and the current members. Its methods raise Failure."""
+
+    def __init__(self, client: Client, *, force: bool = False) -> None:
+        """Query the members. With `force`, accept a short token timeout and the loss of watchdog fencing."""
+        self._client, self._force = client, force
+        self._seen = self._request(None, trial=True)
+        self.rings = rings_of(self._seen)
+        self.text = local_corosync.read_text()
+        self.root = self._parsed(self.text)
+
+    @property
+    def off(self) -> list[str]:
+        """The configured nodes that are offline and will not receive the change."""
+        with local_corosync.conf_errors_as_failure():
+            return [node.name for node in node_list.listed(self.root) if node.name not in self.rings]
+
+    @property
+    def with_different_conf(self) -> list[str]:
+        """The members whose corosync.conf differs from the local one."""
+        return [node for node, ring in self.rings.items() if ring.conf != config_digest(self.root)]
+
+    @property
+    def with_fixed_watchdog(self) -> list[str]:
+        """The members whose version cannot change the watchdog timeout at run time."""
+        return [each.node for each in self._seen.members if each.taken.now is None or each.taken.now.watchdog is None]
+
+    def risks(self, root: Section, leaving: str = "") -> list[Risk]:
+        """Return the risks of loading a file into the running cluster, after the node `leaving` has stopped."""
+        try:
+            node_ids, document = self._client.state().node_ids, Document.from_bytes(self._client.query())
+        except ClientError as error:
+            raise Failure(error.rc, error.text, error.details) from None
+        rings = {node: ring for node, ring in self.rings.items() if node != leaving}
+        cluster = RunningCluster(rings, dict(node_ids), relied_on(document, self._seen.members))
+        with local_corosync.conf_errors_as_failure():
+            return list(reload_risks(root, cluster))
+
+    def change(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
+        """Apply `edit` to corosync.conf, distribute the result and reload Corosync."""
+        with local_corosync.conf_errors_as_failure():
+            text = edit(self.text)
+        self._refuse_risks(text)
+        if text != self.text or any(ring.not_in_force for ring in self.rings.values()):
+            self._reject_corosync_only_nodes()
+            self._put(text, trial=trial)
+            if not trial:
+                self._reload()
+
+    def move(self, name: str, addresses: Mapping[int, str], *, trial: bool = False) -> None:
+        """Change a node's addresses on the given links.
+
+        A running Corosync cannot change an address, so the node is briefly removed from the list if it is offline.
+        Otherwise the links are briefly removed, provided that another link works.
+        """
+        with local_corosync.conf_errors_as_failure():
+            before = text = self.text
+            for link, address in addresses.items():
+                text = node_list.with_address(text, name, link, address)
+            text = node_list.with_next_version(text)
+            if name in self.off:
+                between = node_list.hiding_node(before, name)
+            else:
+                between = reduce(node_list.without_link, addresses, before)
+                self._refuse_last_link(name, addresses)
+        self._refuse_risks(text)
+        self._reject_corosync_only_nodes()
+        self._put(text, trial=True)
+        if trial:
+            return
+        try:
+            self._put(between)
+            self._reload()
+        finally:
+            self._put(text)
+        self._reload()
+
+    def _refuse_last_link(self, name: str, gone: Collection[int]) -> None:
+        told = {each.node: each.taken.now for each in self._seen.members if each.taken.now is not None}
+        prefixes = tuple(f"ring{link} " for link in gone)
+        for node, now in told.items():
+            heard = {peer for link in now.all_links if not link.name.startswith(prefixes) for peer in link.heard}
+            if len(now.all_links) <= len(gone) or not heard >= told.keys() - {node}:
+                text = (
+                    "Corosync cannot change an address on the only working link. Run 'crm cluster stop' on "
+                    f"{name} first, which stops or moves its services"
+                )
+                raise Failure(
+                    exit_codes.UNAVAILABLE,
+                    text,
+                    (f"  Then repeat this command on {name}, and on one running member if there is any.",),
+                )
+
+    def remove(self, name: str, *, trial: bool = False) -> None:
+        """Remove a node from the node list. The change takes effect when Corosync has stopped on that node."""
+        with local_corosync.conf_errors_as_failure():
+            gone = next((node for node in node_list.listed(self.root) if node.name == name), None)
+            if gone is None:
+                return
+            text = node_list.with_next_version(node_list.without_node(self.text, name))
+        for ring in self.rings.values():
+            if name in ring.ring and ring.votes - gone.votes < ring.needed <= ring.votes:
+                raise self._without_quorum(f"when {name} has stopped")
+        self._refuse_risks(text, leaving=name)
+        self._reject_corosync_only_nodes(but=name)
+        self._put(text, leaving=gone.id, trial=trial)
+
+    def rotate_key(self) -> None:
+        """Give all members a new Corosync key, and enable encryption if the transport supports it.
+
+        Each node uses the key as soon as it has loaded it, and drops the old key one token rotation later. A node that
+        loads it slightly late misses a message and cannot switch until that message is retransmitted. miss_count_const
+        is therefore set to 1 during the change. After the default five rotations, no peer could decrypt the node's
+        request.
+        """
+        if self.root.all("totem.key"):
+            text = "cannot rotate a key that is stored in corosync.conf. Remove totem.key, and"
+            raise Failure(exit_codes.CONFIG, f"{text} install the same key file from corosync-keygen on all nodes")
+        self._reject_corosync_only_nodes()
+        self._refuse_risks(self.text)
+        text, is_encrypted = self.text, all(ring.is_encrypted for ring in self.rings.values())
+        if not is_encrypted and self.root.get("totem.transport") in _KNET:
+            with local_corosync.conf_errors_as_failure():
+                text = node_list.with_encryption(text)
+        with local_corosync.conf_errors_as_failure():
+            meanwhile = with_value(text, "totem.miss_count_const", "1")
+        key = os.urandom(node_list.KEY_BYTES)
+        locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
+        self._put(meanwhile, boxes=tuple(KeyBox(node, wrap_key(key, lock)) for node, lock in locks.items()))
+        self._reload()
+        self._put(text)
+        self._reload()
+
+    def refuse_other_encryption(self) -> None:
+        """Refuse a reload that would switch members to different keys or another cipher. See `rotate_key`."""
+        if len({ring.key for ring in self.rings.values() if ring.is_encrypted}) > 1:
+            text = "Corosync's key file differs between the members, so a reload would split the cluster"
+            raise Failure(exit_codes.UNSAFE, text, ("  Run 'crm cluster rotate-key' first.",))
+        if any(path.startswith(ENCRYPTION_PATHS) for ring in self.rings.values() for path in ring.not_in_force):
+            text = (
+                "the encryption settings in corosync.conf differ from those in use, and a reload may cause "
+                "the loss of a node"
+            )
+            raise Failure(
+                exit_codes.UNSAFE,
+                text,
+                (
+                    "  To apply them without stopping the services, run 'crm maintenance on', 'crm cluster "
+                    "restart --all' and 'crm maintenance off'.",
+                ),
+            )
+
+    def _reject_corosync_only_nodes(self, but: str = "") -> None:
+        """Raise Failure if a node runs Corosync without Pacekeeper.
+
+        It would reload its old files and leave the ring.
+        """
+        known = {*self.rings, but}
+        if alone := sorted({name for ring in self.rings.values() for name in ring.ring if name not in known}):
+            text = f"Corosync is running without Pacekeeper on {', '.join(alone)} and would not receive the change"
+            raise Failure(
+                exit_codes.UNAVAILABLE, text, ("  Run either 'crm cluster start' or 'crm cluster stop' there first.",)
+            )
+
+    def _refuse_risks(self, text: str, leaving: str = "") -> None:
+        """Refuse the risks of a reload, and the defects that this change adds to the file."""
+        with local_corosync.conf_errors_as_failure():
+            root, known = parse(text), set(file_risks(self.root))
+            risks = [risk for risk in file_risks(root) if risk not in known]
+        risks += self.risks(root, leaving)
+        refuse([risk for risk in risks if risk.kind not in _FORCIBLE], can_force=False)
+        if not self._force:
+            refuse(risks, can_force=True)
+
+    def _without_quorum(self, when: str) -> Failure:
+        text = f"the members would have no quorum {when}, and would stop all services"
+        way = (
+            f"start {', '.join(self.off)} first, or remove the nodes that no longer exist"
+            if self.off
+            else ("run 'crm cluster check' for details")
+        )
+        return Failure(exit_codes.QUORUM, f"{text}: {way}")
+
+    def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
+        if not (boxes or self.with_different_conf):  # A member with a different file reports that itself.
+            self.refuse_other_encryption()
+        answer = self._request(PutRingFiles(encoded(text), config_digest(self.root), boxes, leaving), trial=trial)
+        if answer.problems:
+            way = "Corosync was not reloaded. Fix the following problems and repeat the command"
+            raise Failure(exit_codes.ERROR, f"some members rejected the change. {way}", answer.problems)
+        if not trial:
+            self.text, self.root = text, self._parsed(text)
+
+    def wait_until_applied(self) -> None:
+        """Wait until all members use the new node list. Call this after `remove`, once the removed node has stopped."""
+        self._wait(self.rings)
+
+    def _reload(self) -> None:
+        before = self.rings
+        local_corosync.reload()
+        self._wait(before)
+
+    def _wait(self, before: Mapping[str, RingNow]) -> None:
+        """Wait until all members use the new settings.
+
+        Ignore those already pending `before`, which may need a restart.
+        """
+        waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
+        until = time.monotonic() + _IN_FORCE_S
+        while True:
+            self.rings = rings_of(self._request(None, trial=True))
+            late = {node: sorted(set(ring.not_in_force) - waited) for node, ring in self.rings.items()}
+            if not any(late.values()):
+                return
+            if time.monotonic() > until:
+                said = tuple(f"  {node}: {', '.join(paths)}" for node, paths in late.items() if paths)
+                text = (
+                    "corosync.conf was changed, but Corosync has not applied the change. Run 'crm corosync "
+                    "log' for details"
+                )
+                raise Failure(exit_codes.TIMEOUT, text, said)
+            time.sleep(_POLL_S)
+
+    def _request(self, change: FileChange | None, *, trial: bool) -> FilesChanged:
+        try:
+            return self._client.change_files(change, trial=trial)
+        except ClientError as error:
+            raise Failure(error.rc, error.text, error.details) from None
+
+    @staticmethod
+    def _parsed(text: str) -> Section:
+        with local_corosync.conf_errors_as_failure():
+            return parse(text)

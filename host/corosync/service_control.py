@@ -1,0 +1,63 @@
+"""Starts and stops Corosync and corosync-qdevice on this machine."""
+
+from __future__ import annotations
+
+import os
+import signal
+from contextlib import suppress
+from pathlib import Path
+
+from heartbeat import systemd_unit
+from heartbeat.corosync import service_control
+from heartbeat.corosync.library_bindings import CorosyncError
+from host.corosync import local_corosync
+from ipc import exit_codes
+from manage.common.tool_error import Failure
+
+DEVICE = "corosync-qdevice"
+_DEVICE_UNIT = f"{DEVICE}.service"
+_DEVICE_RUN = Path("/run/corosync-qdevice")
+_WANTED = Path("/etc/systemd/system", f"{service_control.UNIT}.wants", _DEVICE_UNIT)
+
+
+def stop() -> None:
+    """Stop Corosync and corosync-qdevice. Call this only after Pacekeeper has stopped. Raises Failure."""
+    try:
+        if local_corosync.is_installed() and service_control.is_running():
+            service_control.stop()  # corosync-qdevice exits with Corosync.
+    except CorosyncError as error:
+        raise Failure(exit_codes.ERROR, str(error)) from None
+
+
+def disable_units() -> None:
+    """Disable the Corosync units after this machine has left its cluster."""
+    for unit in filter(systemd_unit.has_unit, (service_control.UNIT, _DEVICE_UNIT)):
+        systemd_unit.run_systemctl("disable", unit)
+
+
+def sync_qdevice() -> None:
+    """Start and enable corosync-qdevice if corosync.conf has a quorum device, else stop it. Raises Failure."""
+    is_wanted = bool(local_corosync.read_root().below("quorum.device"))
+    if not systemd_unit.has_unit(_DEVICE_UNIT):
+        _sync_qdevice_without_systemd(is_wanted=is_wanted)
+        return
+    orders: list[tuple[str, ...]] = [("start", _DEVICE_UNIT)] if is_wanted else []
+    if is_wanted != _WANTED.is_symlink():
+        first = ("add-wants", service_control.UNIT, _DEVICE_UNIT) if is_wanted else ("disable", "--now", _DEVICE_UNIT)
+        orders.insert(0, first)
+    for order in orders:
+        if reason := systemd_unit.run_systemctl(*order):
+            raise Failure(exit_codes.ERROR, f"'systemctl {' '.join(order)}' failed: {reason}")
+
+
+def _sync_qdevice_without_systemd(*, is_wanted: bool) -> None:
+    process = 0
+    with suppress(OSError, ValueError):
+        number = int((_DEVICE_RUN / f"{DEVICE}.pid").read_text(encoding="ascii"))
+        process = number if Path(f"/proc/{number}/comm").read_bytes().strip() == DEVICE[:15].encode() else 0
+    if process and not is_wanted:
+        os.kill(process, signal.SIGTERM)
+    elif is_wanted and not process:
+        done = local_corosync.run_tool(DEVICE, [])
+        if done.returncode:
+            raise Failure(exit_codes.ERROR, f"{DEVICE} failed to start", tuple(done.stderr.splitlines()))

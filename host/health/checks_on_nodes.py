@@ -1,0 +1,69 @@
+"""The health checks that query the nodes: machines, fencing, replication and conflicts with other software."""
+
+from __future__ import annotations
+
+import time
+
+from msgspec.structs import replace
+
+from crmd.client import ClientError
+from host.health.database_replication import about_replication
+from host.health.fence_test_findings import about_last_test
+from host.health.node_consistency import about_stalls, compare, refused_nodes
+from host.health.node_inspection import about_surroundings
+from host.joining.host_facts import addresses_of
+from ipc import exit_codes
+from manage.actions.fence_device_checks import last_test
+from manage.actions.watchdog_fencing import check_fencing_watchdogs
+from manage.cib_backend import Backend
+from manage.common.tool_error import Failure
+from manage.status.background_health_results import NO_DC, not_run
+from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.status.model import ClusterStatus
+from manage.status.stopped_resources import listed
+
+_MACHINES = "links, disks, clocks and files"
+
+
+class NotPrivileged(Failure):
+    """The controller does not allow this user to query the nodes."""
+
+
+def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> list[Finding]:
+    """Query the nodes now. `data` is the CIB of `status`. Raises NotPrivileged and BackendError."""
+    if not status.is_known or not backend.client().state().dc:
+        return [not_run(NO_DC)]
+    found = _about_machines(backend)
+    if status.summary.fencing_enabled:
+        found += about_last_test(backend.parsed(), last_test(backend))
+    found += about_replication(status, data, is_live=True)
+    passed = Finding.of(WELL, "surroundings.ok", "no conflicting units, processes or addresses, and no full disks")
+    return [*found, *(about_surroundings(backend, found) or [passed])]
+
+
+def _about_machines(backend: Backend) -> list[Finding]:
+    started = time.monotonic()
+    try:
+        answer = backend.client().change_files(None, trial=True)
+    except ClientError as error:
+        if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+            raise NotPrivileged(error.rc, error.text) from error
+        return [_not_checked("the nodes", error.text), *check_fencing_watchdogs(backend.parsed(), ())]
+    took_ms = round((time.monotonic() - started) * 1000)
+    found = [
+        replace(finding, level=WRONG if aspect.urgent else RISK)
+        for aspect in compare(answer.members, (), took_ms)
+        for finding in aspect.findings
+    ]
+    found += about_stalls(answer.members)
+    if answer.off:
+        found.append(_not_checked(listed(list(answer.off)), "only online nodes can be checked"))
+    return [
+        *refused_nodes(answer.members, answer.off, addresses_of).values(),
+        *(found or [Finding.of(WELL, "machines.ok", f"{_MACHINES} are OK on all nodes")]),
+        *check_fencing_watchdogs(backend.parsed(), answer.members),
+    ]
+
+
+def _not_checked(nodes: str, reason: str) -> Finding:
+    return Finding.of(UNSEEN, "machines.not-run", f"{_MACHINES} of {nodes} were not checked", reason)

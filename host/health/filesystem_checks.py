@@ -1,0 +1,89 @@
+"""Detects full, read-only or failing file systems that this node's services or cluster software use."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from lrmd.messages import Operation
+from manage.common.suggested_fix import advise
+from manage.status.health_finding import RISK, WRONG, Finding
+from ocf.lib.mounts import Mount, mount_of, read_mounts
+
+FULL_PERCENT = 99
+CIB_DISK_FULL = "surroundings.cib-disk-full"
+_AMPLE_BYTES = 256 << 20
+_DATA_DIRECTORIES = ("pgdata", "datadir", "rundir")
+"""Parameters that name a directory to which the service must write."""
+_ABORTED = frozenset({"emergency_ro", "shutdown", "abort"})
+"""Mount options with which ext4 shows that it rejects writes after an error. The mount can still be listed as `rw`."""
+_ALWAYS_READ_ONLY = ("iso9660", "squashfs", "erofs", "cramfs", "udf")
+_FREE_SPACE = advise("Delete files there, or enlarge the file system")
+
+
+def about_disks(probes: Iterable[Operation]) -> Iterator[Finding]:
+    """Yield at most one finding for each file system. `{}` in a finding stands for this node."""
+    mounts = read_mounts()
+    reported = set()
+    for probe in probes:
+        for path in _directories(probe):
+            mount = mount_of(mounts, os.path.realpath(path))
+            if mount is not None and mount.filesystem not in reported and (finding := _check(probe, path, mount)):
+                reported.add(mount.filesystem)
+                yield finding
+
+
+def about_cluster_disks(cib: Path, log: Path) -> Iterator[Finding]:
+    """Yield a finding for each of the cluster's own directories that is on a full file system."""
+    for directory, code, cause in (
+        (cib, CIB_DISK_FULL, "the node may fail to save configuration changes"),
+        (log, "surroundings.log-disk-full", "log messages may be lost"),
+    ):
+        with suppress(OSError):
+            disk = os.statvfs(directory)
+            has_room = disk.f_bavail * disk.f_frsize >= _AMPLE_BYTES and disk.f_favail
+            if not has_room and (shortage := _shortage(disk)):
+                yield Finding.of(RISK, code, f"{directory} on {{}} {shortage}", cause, remedy=_FREE_SPACE)
+
+
+def _directories(probe: Operation) -> Iterator[str]:
+    named = [probe.parameters.get(name, "") for name in ("directory", *_DATA_DIRECTORIES)]
+    return filter(os.path.isabs, (*named, *probe.parameters.get("mount_points", "").split(",")))
+
+
+def _check(probe: Operation, path: str, mount: Mount) -> Finding | None:
+    subject, resources = f"{path} of {probe.resource} on {{}}", (probe.resource,)
+    repair = advise(f"Read the kernel log on that node, and repair {mount.source} while the service is stopped")
+    try:
+        os.stat(path)
+        disk = os.statvfs(path)
+    except OSError as error:
+        if error.errno not in (errno.EIO, errno.ESTALE, errno.ENOTCONN):
+            return None
+        summary, cause = f"{subject} is not accessible", os.strerror(error.errno)
+        return Finding.of(WRONG, "surroundings.disk-failed", summary, cause, remedy=repair, resources=resources)
+    is_aborted, is_read_only = not _ABORTED.isdisjoint(mount.options.split(",")), disk.f_flag & os.ST_RDONLY
+    if is_aborted or (is_read_only and _must_be_writable(probe, path, mount)):
+        summary, cause = f"{subject} is read-only", "the kernel stopped all writes after an error" if is_aborted else ""
+        return Finding.of(WRONG, "surroundings.disk-read-only", summary, cause, remedy=repair, resources=resources)
+    if is_read_only or not (shortage := _shortage(disk)):
+        return None
+    level = RISK if disk.f_bavail * disk.f_frsize >> 20 and (disk.f_favail or not disk.f_files) else WRONG
+    return Finding.of(level, "surroundings.disk-full", f"{subject} {shortage}", remedy=_FREE_SPACE, resources=resources)
+
+
+def _must_be_writable(probe: Operation, path: str, mount: Mount) -> bool:
+    if probe.agent.type != "Filesystem":
+        return path in map(probe.parameters.get, _DATA_DIRECTORIES)
+    is_intended = "ro" in probe.parameters.get("options", "").split(",") or mount.fstype in _ALWAYS_READ_ONLY
+    return mount.directory == os.path.realpath(path) and not is_intended
+
+
+def _shortage(disk: os.statvfs_result) -> str:
+    used = disk.f_blocks - disk.f_bfree
+    if disk.f_blocks and used * 100 >= FULL_PERCENT * (used + disk.f_bavail):
+        return f"is full ({disk.f_bavail * disk.f_frsize >> 20} MiB are free)"
+    return "has no free inodes" if disk.f_files and not disk.f_favail else ""

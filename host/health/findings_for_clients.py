@@ -1,0 +1,52 @@
+"""Prepares the findings of the background health check for unprivileged clients and for alerts."""
+
+from __future__ import annotations
+
+import time
+
+import msgspec
+from msgspec.structs import replace
+
+from crmd.health_report import HealthRun, Problem
+from host.health.checks_on_nodes import run_live_checks
+from host.health.runner import assess, read_state
+from manage.cib_backend import Backend
+from manage.status.health_check_results import RESULTS
+from manage.status.health_finding import WELL, Finding
+
+_QUOTING_FILES = frozenset({
+    "machines.file-problem", "machines.reload-pending", "machines.restart-pending", "machines.no-answer",
+    "machines.corosync-unreadable",
+})  # fmt: skip
+"""The codes of findings whose cause may quote a file that only root can read."""
+
+
+def run_in_background(backend: Backend, *, with_problems: bool) -> HealthRun:
+    """Run the checks that query the nodes, and all other checks too if `with_problems`. Raises Failure."""
+    data, status = read_state(backend)
+    started = int(time.time())
+    live = [published(each, started) for each in run_live_checks(backend, status, data)]
+    found = assess(backend, status, data, live) if with_problems else []
+    return HealthRun(msgspec.json.encode(live), tuple(problem_of(each) for each in found if each.level != WELL))
+
+
+def published(finding: Finding, checked_at: int) -> Finding:
+    """Return a finding with the time of its check and without quotations from protected files."""
+    if finding.code in _QUOTING_FILES:
+        cause = "the details are shown only to root"
+        finding = replace(finding, text=f"{finding.summary}: {cause}", cause=cause)
+    return replace(finding, checked_at=finding.checked_at or checked_at)
+
+
+def problem_of(finding: Finding) -> Problem:
+    """Return a finding as alerts report it."""
+    identity = (finding.facts.get(name, "") for name in ("id", "report", "nodes"))
+    key = repr((finding.code, finding.node, finding.resources[:1], *identity))
+    variables = {
+        "code": finding.code,
+        "desc": finding.text,
+        "node": finding.node,
+        "rsc": ",".join(finding.resources),
+        "advice": str(finding.remedy or ""),
+    }
+    return Problem(key, finding.check, RESULTS[finding.level], bool(finding.checked_at), variables)

@@ -1,0 +1,129 @@
+"""The Corosync-specific parts of creating and joining a cluster: links, files and the node list."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Iterator, Sequence
+from ipaddress import ip_address
+from pathlib import Path
+
+from crmd.corosync_conf import runs_no_cluster
+from heartbeat.config.cluster_stack import FILE_NAME as ENGINE
+from heartbeat.config.corosync_conf import Section, encoded
+from heartbeat.corosync import config_files
+from heartbeat.network.interfaces import family_of
+from host.corosync import local_corosync, node_list
+from host.corosync.config_rollout import Rollout
+from host.corosync.quorum_device import DATABASE
+from host.joining.host_facts import addresses_of
+from host.joining.messages import File, Finding, Interface, LinkOffer
+from ipc import exit_codes
+from ipc.system.linux_distribution import this_family
+from manage.common.tool_error import Failure
+
+_ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
+
+
+def first_files(cluster: str, links: Sequence[Interface]) -> list[File]:
+    """Return the Corosync configuration, key and stack record for a new cluster."""
+    conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
+    return [
+        File("corosync", config_files.CONF.name, encoded(conf), 0o644),
+        File("corosync", config_files.KEY.name, os.urandom(node_list.KEY_BYTES), 0o400),
+        _ENGINE,
+    ]
+
+
+def shared_files() -> Iterator[File]:
+    """Yield the Corosync files for a new node: configuration, key and quorum device certificate. Raises Failure."""
+    root = local_corosync.read_root()
+    paths = [config_files.CONF, config_files.key_file(root)]
+    paths += sorted(DATABASE.glob("*")) if root.below("quorum.device") else ()
+    try:
+        for path in paths:
+            if path.is_file() and path.is_relative_to(config_files.DIRECTORY):
+                name = str(path.relative_to(config_files.DIRECTORY))
+                yield File("corosync", name, path.read_bytes(), path.stat().st_mode & 0o777)
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None
+    yield _ENGINE
+
+
+def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Finding]:
+    """Report Corosync requirements that the join cannot provide.
+
+    `has_device` is whether corosync-qdevice is installed.
+    """
+    if not (key := config_files.key_file(root)).is_relative_to(config_files.DIRECTORY):
+        yield Finding(
+            f"Corosync's key file {key} is not copied automatically",
+            f"run 'scp -p {key} root@{name}:{key}' on a member",
+            refuses=False,
+        )
+    if root.below("quorum.device") and not has_device:
+        text = f"the cluster has a quorum device, but corosync-qdevice is not installed on {name}"
+        yield Finding(text, f"run '{this_family().install('corosync-qdevice')}' on {name}")
+
+
+def is_listed_at(root: Section, name: str, addresses: Sequence[str]) -> bool:
+    """Return whether Corosync's node list has this name with one of these addresses. Raises Failure."""
+    with local_corosync.conf_errors_as_failure():
+        words = [word for node in node_list.listed(root) if node.name == name for word in node.addresses.values()]
+    return any(address in addresses for word in words for address in addresses_of(word))
+
+
+def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> list[LinkOffer]:
+    """Return this node's Corosync links in order. Raises Failure if one is down, since a new node needs all of them."""
+    with local_corosync.conf_errors_as_failure():
+        own = next((node for node in node_list.listed(root) if node.name == os.uname().nodename), None)
+        if own is None:
+            raise Failure(exit_codes.CONFIG, f"{local_corosync.conf_path()} does not list {os.uname().nodename}")
+        ports = {link: node_list.port_of(root, link) for link in own.addresses}
+    found = []
+    for link, word in own.addresses.items():
+        there = [(address, each) for address in addresses_of(word) for each in interfaces]
+        fitting = [pair for pair in there if pair[0] == pair[1].address]
+        fitting += [pair for pair in there if ip_address(pair[0]) in pair[1].network]
+        if not fitting:
+            raise Failure(exit_codes.CONFIG, f"Corosync link {link} is down: no local interface has the address {word}")
+        address, interface = fitting[0]
+        place = (interface.device, address, interface.prefix, interface.mtu)
+        found.append(LinkOffer("ucast", *place, ports[link], stream_port, trial_port=_test_port(address, ports[link])))
+    return found
+
+
+def _test_port(address: str, port: int) -> int:
+    """Return Corosync's UDP port for the link test if it is free, or else another free port.
+
+    Corosync binds its port only when it has a peer, which already shows that the port is reachable. Raises OSError.
+    """
+    with socket.socket(family_of(address), socket.SOCK_DGRAM) as trying:
+        try:
+            trying.bind((address, port))
+        except OSError:
+            trying.bind((address, 0))
+        return int(trying.getsockname()[1])
+
+
+def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int, *, trial: bool = False) -> None:
+    """Add a node to the node list of all members, or update its addresses and keep its ID. Raises Failure."""
+    with local_corosync.conf_errors_as_failure():
+        nodes = node_list.listed(rollout.root)
+    wanted = dict(zip(nodes[0].addresses, addresses, strict=True))
+    known = next((node for node in nodes if node.name == name), None)
+    if known is None:
+        rollout.change(
+            lambda text: node_list.with_next_version(node_list.with_node(text, name, wanted, wanted_id)), trial=trial
+        )
+    elif moved := {link: new for link, new in wanted.items() if new not in addresses_of(known.addresses[link])}:
+        rollout.move(name, moved, trial=trial)
+
+
+def foreign_conf() -> Path | None:
+    """Return the path of the local corosync.conf if it may belong to another cluster, otherwise None."""
+    try:
+        text = config_files.read_conf(config_files.CONF)
+    except OSError:
+        return None
+    return None if runs_no_cluster(text) or local_corosync.is_engine() else config_files.CONF

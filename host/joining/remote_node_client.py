@@ -1,0 +1,34 @@
+"""The new machine's side of joining a cluster as a remote node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from host.joining import remoted_control
+from host.joining.config_file_transfer import JoinFiles
+from host.joining.connection import InviterConnection
+from host.joining.messages import Admitted, Joined, LetIn, RemoteOffer, Running
+from ipc.files.node_directories import NodeDirectories
+
+
+def join_as_remote(
+    host: InviterConnection, offer: RemoteOffer, entrance: JoinFiles, tell: Callable[[str], None]
+) -> None:
+    """Install the issued certificate and start the remote daemon. On error, undo all changes and re-raise."""
+    directories = NodeDirectories.from_environment()
+    ran_before = bool(remoted_control.process(directories))
+    if ran_before:
+        tell("stopping this remote node; its services will move to other nodes")
+        remoted_control.stop(directories)
+    try:
+        admitted = host.ask(LetIn(()), Admitted)
+        entrance.put([*admitted.files, *remoted_control.settings_for(offer.port)])
+        tell(f"starting this remote node and checking that the cluster can reach its TCP port {offer.port}")
+        remoted_control.start(directories)
+        host.ask(Running(), Joined)
+    except BaseException:
+        remoted_control.stop(directories)
+        entrance.roll_back()
+        if ran_before:
+            remoted_control.start(directories)
+        raise

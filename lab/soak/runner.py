@@ -1,0 +1,187 @@
+"""Runs the rounds of a soak test, and checks after each that the cluster recovered without data loss or split brain."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import time
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Sequence
+from itertools import pairwise
+from pathlib import Path
+
+import msgspec
+
+from crmd.incidents.records import Outage
+from lab.namespaces.lab import boottime
+from lab.namespaces.node import LabError
+from lab.namespaces.recovery_checks import POLL_S, NotSettled, RecoveryChecker
+from lab.soak.client import PATIENCE_S
+from lab.soak.cluster import MARKERS, SERVICE, Site
+from lab.soak.combined import CombinedSite
+from lab.soak.combined_rounds import CombinedRoundRunner
+from lab.soak.report import RoundResult, SoakResult
+from lab.soak.rounds import Round, RoundRunner, draw
+
+REST_S = 180.0
+"""The time allowed for recovery. It covers two attempts of a slow fence device and the 60 s failure timeout."""
+LOOK_S = 0.1
+INPUTS = "/var/lib/pacekeeper/pengine"
+INCIDENTS = "/var/lib/pacekeeper/incidents"
+
+
+class Soak:
+    """Runs rounds of faults on a cluster and collects their results."""
+
+    def __init__(self, site: Site, seed: int, say: Callable[[str], None]) -> None:
+        self._site = site
+        self._say = say
+        self._judge = RecoveryChecker(site.lab, MARKERS, lambda: None, site.members)
+        self._begun = boottime()
+        self.result = SoakResult(seed=seed, nodes=len(site.lab.nodes), rounds=[], engine=site.lab.engine)
+
+    def run(self, minutes: float) -> None:
+        """Run rounds for the given time, or until the cluster fails to recover."""
+        end = boottime() + minutes * 60
+        try:
+            self._await_rest()
+            while boottime() < end:
+                self._round(draw(self.result.seed, len(self.result.rounds) + 1))
+        except (LabError, NotSettled) as error:
+            self.result.unrest = str(error)
+        self.result.minutes = (boottime() - self._begun) / 60
+        self.result.rows = len(self._site.rows())
+        self.result.writes = self._site.writes()
+        self.result.twice = self._site.twice()
+        if not self.result.unrest:
+            self._compare_outages()
+
+    def _compare_outages(self) -> None:
+        """Compare the database outages in `crm history` with those that the client observed."""
+        told = self._site.lab["node1"].run(["crm", "history", "incidents", "--json", SERVICE]).stdout
+        self.result.bounded, self.result.misjudged = compare(self._times_of_rows(), outages_in(told, SERVICE))
+
+    def _times_of_rows(self) -> list[float]:
+        """Return the time of each acknowledged row, in seconds since the epoch."""
+        ahead = time.time() - boottime()
+        return [at + ahead for _, at in self._site.rows()]
+
+    def _round(self, planned: Round) -> None:
+        site = self._site
+        harm = (
+            CombinedRoundRunner(site, planned, self.result.seed)
+            if isinstance(site, CombinedSite)
+            else RoundRunner(site, planned)
+        )
+        self._say(f"{planned.number}: {harm}")
+        begun, fencings = boottime(), len(self._site.lab.fencings)
+        harm.inject_faults()
+        healed = boottime()
+        try:
+            self._await_rest()
+        except NotSettled as error:
+            raise NotSettled(f"{error}, after round {planned.number}: {harm}") from error
+        finally:
+            harm.end()
+        one = RoundResult(
+            number=planned.number,
+            cause=str(harm),
+            outage_s=outage([at for _, at in self._site.rows()], begun),
+            rest_s=boottime() - healed,
+            fencings=len(self._site.lab.fencings) - fencings,
+        )
+        self.result.rounds.append(one)
+        self.result.lost = self._site.lost_rows()
+        self._say(f"   {one.outage_s:.1f} s of downtime, recovered after {one.rest_s:.1f} s, {one.fencings} fencings")
+        for told in (*map(str, self.result.lost), *self._site.twice()):
+            self._say(f"   {told}")
+
+    def _await_rest(self) -> None:
+        """Wait until the database accepts writes and every resource runs on one node. Raises `NotSettled`.
+
+        Writes are checked first, because the cluster appears healthy until a monitor detects a crashed database.
+        """
+        deadline = time.monotonic() + REST_S
+        while trouble := self._trouble(deadline):
+            if time.monotonic() > deadline:
+                raise NotSettled(trouble)
+            time.sleep(POLL_S)
+        try:
+            self._judge.check_logs()
+        except NotSettled as error:
+            self.result.defects += str(error).splitlines()[1:]
+
+    def _trouble(self, deadline: float) -> str:
+        since = boottime()
+        while not (rows := self._site.rows()) or rows[-1][1] < since:
+            if time.monotonic() > deadline:
+                return (
+                    "the database has accepted no write for "
+                    f"{boottime() - (rows[-1][1] if rows else self._begun):.0f} s"
+                )
+            time.sleep(LOOK_S)
+        try:
+            self._judge.await_resources(max(LOOK_S, deadline - time.monotonic()))
+            return self._site.trouble()
+        except LabError as error:
+            time.sleep(LOOK_S)  # A delayed fencing operation has just reset a node.
+            return str(error)
+
+    def keep_logs(self, directory: Path) -> None:
+        """Copy the logs, incidents, scheduler inputs, agent journal and row times to a directory."""
+        directory.mkdir(parents=True, exist_ok=True)
+        for name, node in self._site.lab.nodes.items():
+            log = self._judge.log_file(name)
+            (directory / f"{name}.log").write_bytes(log.read_bytes() if log.exists() else b"")
+            if (incidents := node.file(INCIDENTS)).exists():
+                shutil.copytree(incidents, directory / f"{name}.incidents", dirs_exist_ok=True)
+            if (inputs := node.file(INPUTS)).exists():
+                shutil.copytree(inputs, directory / f"{name}.pengine", dirs_exist_ok=True)
+        (directory / "rows").write_text("".join(f"{at:.3f}\n" for at in self._times_of_rows()))
+        (directory / "journal").write_bytes(self._site.lab.journal.read_bytes())
+
+
+def outage(acknowledged: list[float], since: float) -> float:
+    """Return the longest gap between acknowledged rows that ended after `since`."""
+    gaps = [after - before for before, after in pairwise(acknowledged) if after >= since]
+    return max(gaps, default=0.0)
+
+
+# Comparison of the client's outages with the bounds that `crm history` reports. Times are in seconds.
+
+
+CLIENT_S = PATIENCE_S + 1.0
+"""How long the client may still wait on a dead connection after the database has recovered."""
+MARGIN_S = 0.5
+"""The tolerance for rows that are recorded late, or accepted just after another group member has failed."""
+SLOW_S = 10.0
+"""An unreported gap shorter than this is attributed to a slow host."""
+
+
+def outages_in(told: str, service: str) -> list[Outage]:
+    """Extract a service's outages from the output of `crm history incidents --json`."""
+    found = (outage for incident in json.loads(told)["incidents"] for outage in incident["outages"])
+    return [msgspec.convert(each, Outage) for each in found if each["service"] == service]
+
+
+def compare(rows: Sequence[float], outages: Sequence[Outage]) -> tuple[int, list[str]]:
+    """Return the number of outages that agree with the row times in `rows`, and a description of each mismatch."""
+    wrong = []
+    for outage in outages:
+        down, rising = outage.down_at / 1000 + MARGIN_S, outage.rising_at / 1000
+        served = rows[bisect_right(rows, down) : bisect_left(rows, rising)] if outage.down_at else ()
+        if served:
+            wrong.append(f"{len(served)} rows were accepted from {_clock(served[0])}, during a reported outage")
+    for before, after in ((one, other) for one, other in pairwise(rows) if other - one > CLIENT_S):
+        told = [each for each in outages if each.well_at / 1000 < after and each.back_at / 1000 > before]
+        most = sum(each.back_at - each.well_at for each in told) / 1000
+        if after - before > (most + CLIENT_S if told else SLOW_S):
+            wrong.append(
+                f"no row was accepted for {after - before:.1f} s from {_clock(before)}, but at most "
+                f"{most:.1f} s of downtime was reported"
+            )
+    return max(0, len(outages) - len(wrong)), wrong
+
+
+def _clock(at: float) -> str:
+    return time.strftime("%H:%M:%S", time.localtime(at))

@@ -1,0 +1,59 @@
+"""Read, modify and commit the configuration, retrying on conflicts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from ipc import exit_codes
+from manage.cib_backend import Backend, BackendError, read_cib
+from manage.configuration.commit import Conflict, commit
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.parsed_objects import AttributeSet, Pair, Properties
+
+Result = TypeVar("Result")
+ATTEMPTS = 100
+"""The maximum number of commit attempts. Each conflict means that another writer made progress."""
+
+
+class ActionError(BackendError):
+    """A requested action cannot be performed. `rc` is the tool's exit code."""
+
+
+def read_copy(backend: Backend) -> WorkingCopy:
+    """Return a working copy of the current configuration. Raises BackendError."""
+    return WorkingCopy(read_cib(backend))
+
+
+def set_property(backend: Backend, name: str, value: str, force: bool = False) -> None:
+    """Set a cluster property. Raises the same errors as `edit`."""
+    content = AttributeSet("property", pairs=(Pair(name, value),))
+
+    def change(copy: WorkingCopy) -> None:
+        copy.put(Properties("property", content), update=True)
+
+    edit(backend, change, force)
+
+
+def edit(
+    backend: Backend, change: Callable[[WorkingCopy], Result], force: bool = False, *, with_status: bool = True
+) -> Result:
+    """Apply `change` to a fresh working copy and commit the result as one patch.
+
+    If a concurrent writer changed the same objects, start again, because scripts often set many options in parallel.
+    Raises BackendError, ActionError or LanguageError without changing anything.
+    """
+    attempts = ATTEMPTS
+    while True:
+        copy = WorkingCopy(read_cib(backend), with_status=with_status)
+        result = change(copy)
+        if not copy.changed:
+            return result
+        try:
+            commit(copy, backend, force)
+        except Conflict as error:
+            attempts -= 1
+            if not attempts:
+                raise ActionError(exit_codes.TRY_AGAIN, str(error)) from None
+        else:
+            return result

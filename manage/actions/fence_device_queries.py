@@ -1,0 +1,50 @@
+"""Queries fencing devices through the controller, or from this process where the controller cannot do it."""
+
+from __future__ import annotations
+
+import time
+
+from crmd.client import ClientError
+from crmd.messages import DevicesQueried
+from crmd.recorded.fencer_adapter import device_query
+from ipc import exit_codes
+from ipc.time_units import Milliseconds, WallSeconds
+from lrmd.messages import AgentName, Operation, OperationStatus
+from manage.agents.agent_process import run_agent_locally
+from manage.cib_backend import Backend
+from stonith.device_check import Checkup
+from stonith.device_query import DeviceQuery, Question
+from stonith.events import AgentRan
+
+
+def query_devices(backend: Backend, question: Question, name: str, timeout_ms: int = 0) -> DevicesQueried:
+    """Return the fencer's answer. Raises ClientError and BackendError.
+
+    The same query runs in this process, with the caller's own permissions, for a file, for an older controller, and
+    for a user who may only read the configuration.
+    """
+    if backend.live:
+        try:
+            return backend.client().query_devices(question, name, timeout_ms)
+        except ClientError as error:
+            if error.rc not in (exit_codes.PROTOCOL, exit_codes.INSUFFICIENT_PRIVILEGES):
+                raise
+    query = device_query(backend.parsed(), question, name, timeout_ms)
+    run_locally(query)
+    return DevicesQueried(0, query.names, tuple(query.problems))
+
+
+def run_locally(query: DeviceQuery | Checkup) -> None:
+    """Run the agent calls of a query on this machine, one at a time."""
+    orders = query.begin(_now())
+    while orders:
+        order = orders.pop(0)
+        agent = AgentName("stonith", "", order.agent)
+        operation = Operation("", agent, order.action, 0, order.timeout_ms, order.parameters, secrets_of=order.device)
+        done = run_agent_locally(operation)
+        code = done.code if done.status is OperationStatus.DONE else None
+        orders += query.ran(AgentRan(order.run, code, done.out, done.err or done.reason, WallSeconds(0)), _now())
+
+
+def _now() -> Milliseconds:
+    return Milliseconds(int(time.monotonic() * 1000))

@@ -1,0 +1,188 @@
+"""Restart resources on all nodes or on one node, preserving their target-role."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from ipc import exit_codes
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.move_constraints import ban_for_restart, lift_ban
+from manage.actions.resource_parameters import (
+    delete_parameter,
+    find_resource,
+    get_parameter,
+    set_meta_of,
+    set_parameter,
+)
+from manage.actions.resource_roles import find_unmanaged
+from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, PendingActions, wait_until_idle
+from manage.cib_backend import Backend
+from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.queries import active_nodes
+from manage.status.reader import read_status
+
+_META, _ROLE = "meta_attributes", "target-role"
+
+
+class RestartStep(Struct, frozen=True):
+    """A progress event: the stop or start phase of a restart has begun."""
+
+    verb: str
+    """Either `stopping` or `starting`."""
+    resources: tuple[str, ...]
+
+    @property
+    def text(self) -> str:
+        """The progress message."""
+        return f"{self.verb} {', '.join(self.resources)}"
+
+
+class Adjusted(Struct, frozen=True):
+    """A progress event about a conflicting setting that the restart removed or kept."""
+
+    text: str
+
+
+RestartProgress = RestartStep | Adjusted | PendingActions | OperationFailed
+
+
+def restart(
+    backend: Backend,
+    names: list[str],
+    on_progress: Callable[[RestartProgress], None],
+    *,
+    force: bool = False,
+    may_remove: Callable[[str], bool] = lambda what: True,
+    limit_ms: int = WAIT_LIMIT_MS,
+) -> None:
+    """Stop resources, restore their target-role, and wait up to `limit_ms` after each step.
+
+    A name such as `db:1` restarts only that instance. The target-role is restored even if the wait fails. See
+    `set_meta_of` for `may_remove`. Raises ActionError and the errors of `edit`.
+    """
+    backend.client()
+    copy = read_copy(backend)
+    instances = [name for name in names if find_resource(copy, name).get("id") != name]
+    places = {name: require_active_nodes(copy, name)[0] for name in instances}
+    if whole := [name for name in names if name not in places]:
+        _restart_everywhere(backend, whole, on_progress, force, may_remove, limit_ms)
+    for name, node in places.items():
+        restart_on(backend, name, node, on_progress, force=force, limit_ms=limit_ms)
+
+
+def require_active_nodes(copy: WorkingCopy, name: str, node: str = "") -> list[str]:
+    """Return the nodes on which a resource is active. Raises ActionError if there are none, or `node` is not one."""
+    nodes = active_nodes(copy.cib, name)
+    if not nodes or (node and node not in nodes):
+        where = f"on {node}" if node else "anywhere"
+        raise ActionError(exit_codes.NO_SUCH, f"{name} is not running {where} and so cannot be restarted")
+    return nodes
+
+
+def restart_on(
+    backend: Backend,
+    name: str,
+    node: str,
+    on_progress: Callable[[RestartProgress], None],
+    *,
+    force: bool = False,
+    limit_ms: int = WAIT_LIMIT_MS,
+) -> None:
+    """Restart a resource on one node, leaving the clone's other instances running.
+
+    A ban applies to the whole clone, so `force` is required if it would stop more than the named resource.
+    """
+    backend.client()
+    copy = read_copy(backend)
+    nodes = require_active_nodes(copy, name, node)
+    given, name = name, find_resource(copy, name).get("id", "")
+    if given != name and _instances_on(backend, name, node) > 1 and not force:
+        text = (
+            f"{given} can only be restarted together with the other instances on {node}: run 'crm_resource "
+            f"--restart --resource {name} --node {node}'"
+        )
+        raise ActionError(exit_codes.UNSAFE, text)
+    if active_nodes(copy.cib, name) == [node]:
+        _restart_everywhere(backend, [name], on_progress, force, lambda what: True, limit_ms)
+        return
+    nesting = Nesting.of(copy.root)
+    whole = nesting.outermost(name)
+    if nesting[whole].tag in ("primitive", "group"):
+        raise ActionError(
+            exit_codes.MULTIPLE,
+            f"{name} is not a clone but is active on {', '.join(nodes)}: restart it without specifying a node",
+        )
+    if nesting.primitives(name)[0] != nesting.primitives(whole)[0] and not force:
+        text = (
+            f"restarting {name} on {node} would restart all of {whole} on that node: specify {whole} "
+            "instead, or use --force"
+        )
+        raise ActionError(exit_codes.UNSAFE, text)
+    for found in find_unmanaged(backend, [whole], node):
+        raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
+    named = (f"{name} on {node}",)
+    on_progress(RestartStep("stopping", named))
+    ban = edit(backend, lambda copy: ban_for_restart(copy, whole, node), force)
+    try:
+        wait_until_idle(backend, on_progress, limit_ms)
+        has_stopped = node not in active_nodes(read_copy(backend).cib, name)
+    finally:
+        on_progress(RestartStep("starting", named))
+        edit(backend, lambda copy: lift_ban(copy, ban), force)
+    wait_until_idle(backend, on_progress, limit_ms)
+    if not has_stopped:
+        raise ActionError(
+            1, f"'{name}' was not restarted because it did not stop on {node}. To see why, run 'crm explain {whole}'"
+        )
+
+
+def _instances_on(backend: Backend, name: str, node: str) -> int:
+    """Return the number of instances of a cloned resource that run on a node."""
+    views = (
+        view
+        for top in read_status(backend.parsed()).resources
+        for each in top.children
+        for view in (each, *each.children)
+    )
+    return sum(
+        view.id.partition(":")[0] == name and any(each.name == node for each in view.running_on()) for view in views
+    )
+
+
+def _restart_everywhere(
+    backend: Backend,
+    names: list[str],
+    on_progress: Callable[[RestartProgress], None],
+    force: bool,
+    may_remove: Callable[[str], bool],
+    limit_ms: int,
+) -> None:
+    for found in find_unmanaged(backend, names):
+        raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
+    copy = read_copy(backend)
+    before = {name: get_parameter(find_resource(copy, name), _META, _ROLE) for name in names}
+
+    def stop(copy: WorkingCopy) -> list[str]:
+        return [sentence for name in names for sentence in set_meta_of(copy, name, _ROLE, "Stopped", may_remove)]
+
+    on_progress(RestartStep("stopping", tuple(names)))
+    for sentence in edit(backend, stop, force):
+        on_progress(Adjusted(sentence))
+    try:
+        wait_until_idle(backend, on_progress, limit_ms)
+    finally:
+        on_progress(RestartStep("starting", tuple(names)))
+        edit(backend, lambda copy: _restore_target_roles(copy, before), force)
+    wait_until_idle(backend, on_progress, limit_ms)
+
+
+def _restore_target_roles(copy: WorkingCopy, roles: dict[str, str | None]) -> None:
+    for name, value in roles.items():
+        element = find_resource(copy, name)
+        if value is None:
+            delete_parameter(copy, element, _META, _ROLE)
+        else:
+            set_parameter(copy, element, _META, _ROLE, value, join=True)

@@ -1,0 +1,65 @@
+"""Restart resources with an expiring ban, so that they start again even if the caller dies."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Sequence
+
+from cib.tree.xml import children
+from manage.actions.edit_configuration import ActionError, edit
+from manage.actions.resource_parameters import find_resource
+from manage.actions.resource_roles import find_unmanaged
+from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
+from manage.cib_backend import Backend
+from manage.configuration.sections import section_for
+from manage.configuration.working_copy import WorkingCopy
+
+PAUSE = datetime.timedelta(minutes=2)
+"""The lifetime of the ban. A stop that takes longer still completes before the resource starts."""
+
+
+def pause(copy: WorkingCopy, name: str, now: datetime.datetime) -> str:
+    """Ban a resource from all nodes for `PAUSE`, and return the constraint's ID. Raises ActionError."""
+    resource = find_resource(copy, name).get("id", "")
+    identifier = f"cli-ban-{resource}-on-all-nodes"
+    end_pause(copy, identifier)
+    section = section_for(copy.document, "rsc_location")
+    constraint = copy.document.add(section, "rsc_location", {"id": identifier, "rsc": resource, "role": "Started"})
+    rule = copy.document.add(
+        constraint, "rule", {"id": f"{identifier}-rule", "score": "-INFINITY", "boolean-op": "and"}
+    )
+    end = (now + PAUSE).astimezone(datetime.UTC).strftime("%Y-%m-%d %H:%M:%SZ")
+    copy.document.add(rule, "date_expression", {"id": f"{identifier}-lifetime", "operation": "lt", "end": end})
+    return identifier
+
+
+def end_pause(copy: WorkingCopy, constraint: str) -> None:
+    """Remove the temporary ban, so that the resource can start immediately."""
+    section = section_for(copy.document, "rsc_location")
+    for element in [each for each in children(section) if each.get("id") == constraint]:
+        copy.document.remove(element)
+
+
+def restart_with_expiring_ban(
+    backend: Backend, names: Sequence[str], on_progress: Callable[[PendingActions | OperationFailed], None]
+) -> None:
+    """Restart resources without changing their target-role. Raises ActionError and the errors of `edit`.
+
+    The ban that stops them expires even if this process dies. In a CIB file, the resources are only stopped.
+    """
+    for found in find_unmanaged(backend, list(names)):
+        raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
+    now = datetime.datetime.now(datetime.UTC)
+    constraints = edit(backend, lambda copy: [pause(copy, name, now) for name in names])
+    if not backend.live:
+        return
+    try:
+        wait_until_idle(backend, on_progress)
+    finally:
+        edit(backend, lambda copy: _end_all(copy, constraints))
+    wait_until_idle(backend, on_progress)
+
+
+def _end_all(copy: WorkingCopy, constraints: Sequence[str]) -> None:
+    for constraint in constraints:
+        end_pause(copy, constraint)

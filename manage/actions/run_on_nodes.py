@@ -1,0 +1,150 @@
+"""Run commands on cluster nodes: locally, over the cluster connections, or over ssh as a fallback.
+
+Only root can use the cluster connections, and only if ha.cf allows commands. ssh must work without a password prompt.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+import shlex
+import subprocess
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import BinaryIO
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.configuration import voters
+from cib.document import Document
+from crmd.client import Client, ClientError, names_server
+from crmd.client_errors import NotConnected
+from heartbeat.messages import why_no_commands
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from manage.cib_backend import Backend, BackendError, FileBackend
+
+_CONNECT_S_MAX = 10
+_REFUSED = 255
+"""The exit status of ssh when it could not run the command."""
+PARALLEL_NODES_MAX = 16
+STDIN_BYTES_MAX = 4 << 20
+"""Larger input is sent over ssh, because it would delay the cluster's own messages."""
+_NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.PROTOCOL)
+
+
+class ClusterTransportUnavailable(Exception):
+    """A command could not be sent over the cluster connections. The text is empty if the cluster is stopped here."""
+
+
+class NodeResult(Struct, frozen=True):
+    """The exit status and output of a command on one node. `reached` is false if the node did not respond."""
+
+    node: str
+    code: int
+    out: str
+    err: str
+    reached: bool = True
+
+
+def command_error_text(ran: NodeResult) -> str:
+    """Return a failed command's error output as one line, or its exit code if there was none."""
+    return " ".join(ran.err.split()) or f"exit code {ran.code}"
+
+
+def is_local_node(node: str) -> bool:
+    """Return whether a node name refers to this machine."""
+    return node in (os.uname().nodename, os.uname().nodename.partition(".")[0], "localhost")
+
+
+def over_ssh(node: str, command: Sequence[str], user: str = "", options: Sequence[str] = ()) -> list[str]:
+    """Return the ssh argument list that runs a command on another node without a password prompt."""
+    login = ("-l", user) if user else ()
+    settings = ("-o", "BatchMode=yes", "-o", f"ConnectTimeout={_CONNECT_S_MAX}")
+    return ["ssh", *settings, *login, *options, "--", node, shlex.join(command)]
+
+
+def known_nodes(backend: Backend) -> list[str]:
+    """Return the names of the voting nodes, from the CIB on disk if the cluster is stopped here.
+
+    Remote nodes are excluded because they must not store keys or secrets. Raises BackendError.
+    """
+    try:
+        data = backend.read()
+    except BackendError:
+        if not backend.live:
+            raise
+        data = FileBackend(str(NodeDirectories.from_environment().cib / "cib.xml")).read()
+    return list(voters(Document.from_bytes(data, "the CIB")))
+
+
+def run_on(
+    nodes: Sequence[str], command: Sequence[str], timeout_s: float, given: bytes = b"", *, by_ssh: bool = False
+) -> list[NodeResult]:
+    """Run a command on several nodes in parallel, and return the results in node order.
+
+    `given` is the standard input. Set `by_ssh` if the command stops the cluster services or must outlive them.
+    """
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
+        return list(pool.map(lambda node: _run_with_fallback(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
+
+
+def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> NodeResult:
+    """Run a command on a member over the cluster connections, writing its output to `out`. Raises
+    `ClusterTransportUnavailable`.
+    """
+    if names_server() or len(given) > STDIN_BYTES_MAX:
+        raise ClusterTransportUnavailable(
+            "this machine is not a cluster node" if names_server() else f"the input exceeds {STDIN_BYTES_MAX >> 20} MiB"
+        )
+    is_sent = False
+    try:
+        with Client.connect() as client:
+            if refusal := why_no_commands(client.messaging()):
+                raise ClusterTransportUnavailable(refusal)
+            is_sent = True
+            done = client.run(node, command, given, round(timeout_s * 1000), out)
+    except ClientError as error:
+        if not is_sent or error.rc in _NOT_RUN:
+            raise ClusterTransportUnavailable("" if isinstance(error, NotConnected) else error.text) from error
+        return NodeResult(node, _REFUSED, "", f"it is unknown whether the command ran: {error.text}")
+    return NodeResult(node, done.code, "", done.err.decode(errors="replace"))
+
+
+def _run_with_fallback(
+    node: str, command: Sequence[str], timeout_s: float, given: bytes, *, by_ssh: bool
+) -> NodeResult:
+    if by_ssh or is_local_node(node):
+        return _run(node, command, timeout_s, given)
+    out = io.BytesIO()
+    try:
+        ran = through_cluster(node, command, timeout_s, given, out)
+    except ClusterTransportUnavailable as refusal:
+        ran = _run(node, command, timeout_s, given)
+        return (
+            ran
+            if ran.reached or not str(refusal)
+            else replace(ran, err=f"{ran.err.strip()} (the cluster connection could not be used either: {refusal})")
+        )
+    return replace(ran, out=out.getvalue().decode(errors="replace"))
+
+
+def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout_s: float) -> list[NodeResult]:
+    """Write a file on several nodes, creating its directory if necessary."""
+    # Write a temporary file and rename it, so that readers never see partial content.
+    script = 'umask 022 && mkdir -p "${1%/*}" && umask 077 && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"'
+    return run_on(nodes, ["sh", "-c", script, "sh", path, f"{mode:o}"], timeout_s, content)
+
+
+def _run(node: str, command: Sequence[str], timeout_s: float, given: bytes) -> NodeResult:
+    here = is_local_node(node)
+    whole = list(command) if here else over_ssh(node, command)
+    try:
+        done = subprocess.run(whole, input=given, capture_output=True, timeout=timeout_s, check=False)
+    except FileNotFoundError as error:
+        return NodeResult(node, _REFUSED, "", f"{error.filename} is not installed here", reached=False)
+    except subprocess.TimeoutExpired:
+        return NodeResult(node, _REFUSED, "", f"no answer within {timeout_s:.0f} s", reached=False)
+    out, err = (text.decode(errors="replace") for text in (done.stdout, done.stderr))
+    return NodeResult(node, done.returncode, out, err, reached=here or done.returncode != _REFUSED)

@@ -1,0 +1,103 @@
+"""Run the scheduler on a configuration and describe the actions that the cluster would take."""
+
+from __future__ import annotations
+
+import time
+
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.document import Document
+from manage.simulation.inactive_resources import InactiveReason, explain_inactive
+from manage.simulation.placement_explanation import explain
+from manage.simulation.text_output import TextWriter
+from manage.simulation.transition_steps import PlannedStep, planned_steps
+from manage.simulation.transition_summary import TransitionSummary, summarize
+from pengine.explain import resource_placement as engine
+from pengine.explain.explanation_types import PartView
+from pengine.graph import Action
+from pengine.local_timezone import process_zone
+from pengine.scheduler import Outcome, schedule
+from pengine.unpack import unpack
+
+
+def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
+    """Return one line per planned step, such as `will move db from n1 to n2`, followed by the scheduler's notes."""
+    outcome = _outcome_of(data)
+    return [*map(format_step, _steps(outcome)), *(f"note: {note}" for note in outcome.notes if notes)]
+
+
+def steps_of(data: Document | bytes) -> list[PlannedStep]:
+    """Return the steps that the cluster would take."""
+    return _steps(_outcome_of(data))
+
+
+def format_step(step: PlannedStep) -> str:
+    """Return a step as a line of a plan, such as `will move db from n1 to n2`."""
+    return f"will {step.text}"
+
+
+def _steps(outcome: Outcome) -> list[PlannedStep]:
+    actions = (action for synapse in outcome.graph.synapses for action in synapse.actions)
+    leaving = [action.node_name or "?" for action in actions if action.task == "do_shutdown"]
+    shutdowns = [PlannedStep("shut down", node, f"shut down {node}", "") for node in leaving]
+    return list(dict.fromkeys([*shutdowns, *planned_steps(summarize(outcome.cluster))]))
+
+
+def summary_of(data: Document | bytes) -> TransitionSummary:
+    """Return a structured summary of the transition that the scheduler would compute."""
+    return summarize(_outcome_of(data).cluster)
+
+
+def scores_of(data: Document | bytes) -> list[str]:
+    """Return the allocation scores in the format of `crm_simulate -s`."""
+    return _outcome_of(data).scores
+
+
+def capacities_of(data: Document | bytes) -> list[str]:
+    """Return node capacities and resource utilization in the format of `crm_simulate -U`."""
+    writer = TextWriter(quiet=True)
+    writer.scores(_outcome_of(data).cluster, scores=False, utilization=True)
+    return writer.text().splitlines()
+
+
+def actions_of(data: Document | bytes) -> list[str]:
+    """Describe every action of the transition in graph order, including monitors but not pseudo-actions."""
+    actions = [action for synapse in _outcome_of(data).graph.synapses for action in synapse.actions]
+    return [_action_text(action) for action in actions if action.kind != "pseudo_event"]
+
+
+def _action_text(action: Action) -> str:
+    subject = [action.resource.id] if action.resource is not None else []
+    return " ".join([action.task, *subject, *(["on", action.node_name] if action.node_name else [])])
+
+
+def interruptions(plan: list[PlannedStep], before: list[PlannedStep]) -> list[PlannedStep]:
+    """Return the steps that interrupt a running resource and were not already planned before a change."""
+    return [step for step in plan if step.interrupts and step not in before]
+
+
+def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:
+    """Explain a resource's placement, optionally for one node. Raises Failure for an unknown name."""
+    return explain(_outcome_of(data, complete=True).cluster, resource, node)
+
+
+def inactive_reasons_of(data: Document | bytes, resources: list[str]) -> dict[str, InactiveReason]:
+    """Return the reason why each of the given resources is not running."""
+    return explain_inactive(_outcome_of(data, complete=True).cluster, resources) if resources else {}
+
+
+def destinations_of(data: Document | bytes, resource: str) -> list[str]:
+    """Return the nodes on which the scheduler would run any part of a resource."""
+    found = engine.explain(_outcome_of(data, complete=True).cluster, resource)
+    nodes = [part.current if part.verdict == "kept" else [part.target] for part in found.parts if _runs(part)]
+    nodes += [[reason.node] for part in found.parts for reason in part.causes if reason.kind == "awaits-promotion"]
+    return list(dict.fromkeys(node for each in nodes for node in each if node is not None))
+
+
+def _runs(part: PartView) -> bool:
+    return part.verdict not in ("stops", "stopped", "waits")
+
+
+def _outcome_of(data: Document | bytes, *, complete: bool = False) -> Outcome:
+    document = Document.of(data, "the configuration")
+    state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
+    return schedule(state, int(time.time()), complete=complete)

@@ -1,0 +1,139 @@
+"""Collects the observations that a failover prediction needs in addition to the CIB.
+
+They describe the past, so they guarantee nothing about a future failover.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.document import Document
+from cib.errors import CibError
+from cib.values.attribute_names import base_name
+from cib.values.scalars import leading_integer
+from crmd.client import Client, ClientError, names_server
+from crmd.incidents.operation_timings import TASKS, Starts, Timed
+from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
+from crmd.messages import FencingChecked
+from heartbeat.config.corosync_conf import BadConf, parse
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.corosync import config_files, library_bindings
+from heartbeat.messages import Status
+from ipc.files.node_directories import NodeDirectories, other_corosync_conf
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.cib_backend import Backend
+from manage.drill.quorum import Votes, corosync_votes
+from manage.history.incidents import decode_incidents
+from manage.replication.redis_state_collection import query_instances
+from manage.replication.replica_sync_state import Reading
+from manage.status.controller_status import fencing_views
+from manage.status.model import FencingView
+
+
+class Evidence(Struct, frozen=True):
+    """Observations from a running cluster. All fields are empty if the CIB comes from a file."""
+
+    starts: tuple[Starts, ...] = ()
+    """The past resource operations that each member has recorded."""
+    checks: tuple[FencingChecked, ...] = ()
+    """The result of each member's last fencing device test."""
+    fencings: tuple[FencingView, ...] = ()
+    """The fencing history, newest first."""
+    messaging: Status | None = None
+    deadtime_ms: int = 0
+    """The deadtime, or 0 if it is unknown."""
+    stop_grace_ms: int = 0
+    arbiter: str = ""
+    """The host of the arbiter or, with Corosync, of the quorum device."""
+    is_arbiter_silent: bool = False
+    votes: Votes | None = None
+    """Corosync's quorum rules. None if the native stack is used or corosync.conf could not be read."""
+    readings: tuple[Reading, ...] = ()
+    """The replication states that the database instances report."""
+
+
+def gather(backend: Backend, *, replication: bool = True) -> Evidence:
+    """Collect the members' recorded observations, without contacting any fencing device. Skip failed queries."""
+    if not backend.live:
+        return Evidence()
+    client = backend.client()
+    try:
+        members, fencings, messaging = client.state().members, client.fence_history(), client.messaging()
+    except ClientError:
+        return Evidence()
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
+        told = [each for answers in pool.map(lambda member: list(_ask(member)), members) for each in answers]
+    starts = tuple(each for each in told if isinstance(each, Starts))
+    checks = tuple(each for each in told if isinstance(each, FencingChecked))
+    found = Evidence(starts, checks, tuple(fencing_views(fencings)), messaging, messaging.deadtime_ms)
+    if replication:
+        found = with_readings(found, backend.parsed())
+    return found if names_server() else with_ha_cf(found)
+
+
+def with_readings(evidence: Evidence, document: Document) -> Evidence:
+    """Query the replicated databases of the running cluster, and add their answers."""
+    try:
+        return replace(evidence, readings=query_instances(document))
+    except CibError:  # the forecast reports an unusable configuration
+        return evidence
+
+
+def _ask(member: str) -> Iterator[Starts | FencingChecked]:
+    try:
+        with Client.connect() as client:
+            yield client.check_fencing(member, last=True)
+            account = decode_incidents(client.incidents(member, ONLY_STARTS))
+    except ClientError:
+        return
+    if isinstance(account, NodeIncidents) and account.starts is not None:
+        yield account.starts
+
+
+def with_ha_cf(evidence: Evidence) -> Evidence:
+    """Add the settings from the local ha.cf, and from corosync.conf if the cluster uses Corosync."""
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    if config is None:
+        return evidence
+    evidence, status = replace(evidence, stop_grace_ms=config.stop_grace), evidence.messaging
+    if config.engine == "heartbeat":
+        arbiter = config.arbiter.name if config.arbiter is not None else ""
+        is_silent = status is not None and status.is_arbiter_silent
+        deadtime_ms = evidence.deadtime_ms or config.deadtime
+        return replace(evidence, deadtime_ms=deadtime_ms, arbiter=arbiter, is_arbiter_silent=is_silent)
+    if status is None:
+        return evidence
+    try:
+        conf = parse(config_files.read_conf(other_corosync_conf() or config_files.CONF))
+        votes = corosync_votes(conf, status.node_ids)
+    except (OSError, BadConf):
+        return evidence
+    arbiter = conf.get("quorum.device.net.host", "of Corosync") if votes.device else ""
+    evidence = replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
+    try:
+        counted = library_bindings.call_with_timeout(_query_votes)
+    except library_bindings.CorosyncError:  # Corosync accepts only root and the users that its configuration allows.
+        return evidence
+    is_silent = bool(votes.device) and library_bindings.VoteFlag.QDEVICE_CAST_VOTE not in counted.flags
+    return replace(evidence, votes=replace(votes, expected=counted.expected), is_arbiter_silent=is_silent)
+
+
+def _query_votes() -> library_bindings.Votes:
+    with library_bindings.Votequorum() as votequorum:
+        return votequorum.votes()
+
+
+def operations_in_status(document: Document) -> Iterator[Timed]:
+    """Yield the timing of the successful operations in the CIB's status section."""
+    status = document.section("status")
+    wanted = " or ".join(f"@operation='{task}'" for task in TASKS)
+    for state in status.iterchildren("node_state") if status is not None else ():
+        for entry in state.xpath(f"lrm/lrm_resources/lrm_resource/lrm_rsc_op[@rc-code='0'][{wanted}]"):
+            name = base_name(entry.getparent().get("id", ""))
+            at, took = (leading_integer(entry.get(each)) or 0 for each in ("last-rc-change", "exec-time"))
+            yield Timed(name, state.get("uname", ""), entry.get("operation", ""), at, took)

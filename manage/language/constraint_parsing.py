@@ -1,0 +1,161 @@
+"""Parse the resources, resource sets, scores and roles in constraint lines."""
+
+from __future__ import annotations
+
+import re
+
+from msgspec import Struct
+
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.language.parsed_objects import ConstraintMember, ResourceSet
+from manage.language.syntax_tree import SyntaxTree, Token
+
+ROLES = ("Started", "Stopped", "Promoted", "Unpromoted", "Master", "Slave")
+ACTIONS = ("start", "promote", "demote", "stop")
+KINDS = ("Mandatory", "Optional", "Serialize")
+LOSS_POLICIES = ("stop", "demote", "fence", "freeze")
+_SCORE_WORDS = {"mandatory": "INFINITY", "advisory": "0"}
+_INFINITY = re.compile(r"([+-]?)inf(inity)?$", re.IGNORECASE)
+_FALSE = ("false", "no", "off", "0", "n")
+
+
+class TransformError(Exception):
+    """A line is grammatical but semantically invalid. `start` and `end` locate the error."""
+
+    def __init__(self, message: str, token: Token | None) -> None:
+        super().__init__(message)
+        self.start = -1 if token is None or token.start_pos is None else token.start_pos
+        self.end = -1 if token is None or token.end_pos is None else token.end_pos
+
+
+def score_text(token: Token, or_attribute: bool) -> str:
+    """Convert a `SCORE:` token to its CIB form. With `or_attribute`, also accept a node attribute name."""
+    text = str(token).removesuffix(":")
+    if match := _INFINITY.match(text):
+        return f"{match.group(1)}INFINITY"
+    if text.lower() in _SCORE_WORDS:
+        return _SCORE_WORDS[text.lower()]
+    if re.match(r"[+-]?\d+$", text) or or_attribute:
+        return text
+    if re.match("[\u2010-\u2015\u2212]", text):
+        raise TransformError(f"'{text}' is not a score: replace the typographic dash {text[0]} with -", token)
+    raise TransformError(f"'{text}' is not a score: expected a whole number, inf or -inf", token)
+
+
+def canonical_role(token: Token, text: str) -> str:
+    """Return `text` unchanged if it is a role name in any case. Raises TransformError otherwise."""
+    if text.lower() not in (role.lower() for role in ROLES):
+        raise TransformError(f"'{text}' is not a role ({', '.join(ROLES)}){did_you_mean(text, ROLES)}", token)
+    return text
+
+
+def _mark(token: Token, text: str, known: tuple[str, ...], what: str) -> str:
+    """Return a role or action in the CIB's capitalisation. Raises TransformError if it is unknown."""
+    for word in known:
+        if word.lower() == text.lower():
+            return word
+    raise TransformError(f"'{text}' is not {what} ({', '.join(known)}){did_you_mean(text, known)}", token)
+
+
+class ConstraintItems(Struct):
+    """The resources, resource sets and options parsed from a constraint line."""
+
+    sets: list[ResourceSet]
+    options: dict[str, tuple[str, Token]]
+    members: list[ConstraintMember]
+    simple: bool = True
+
+
+def read_items(tree: SyntaxTree, mark: str) -> ConstraintItems:
+    """Group a constraint's resources into sets, splitting at brackets and at each change of role or action.
+
+    Raises TransformError.
+    """
+    known, what = (ROLES, "a role") if mark == "role" else (ACTIONS, "an action")
+    reading = ConstraintItems([], {}, [])
+    run: list[ConstraintMember] = []
+    run_options: dict[str, tuple[str, Token]] = {}
+
+    def close_run() -> None:
+        if run:
+            reading.sets += _sets_of(run, run_options, {})
+        run.clear()
+        run_options.clear()
+
+    for item in tree.children:
+        if isinstance(item, SyntaxTree):
+            close_run()
+            reading.simple = False
+            reading.sets += _bracket(item, known, what)
+        elif item.type == "SET_MARK":
+            reading.simple = False
+        elif item.type == "MEMBER":
+            member = _member(item, known, what)
+            run.append(member)
+            reading.members.append(member)
+        elif item.type == "OPTION":
+            name, _, value = item.partition("=")
+            if name in ("sequential", "require-all"):
+                run_options[name] = (value, item)
+                reading.simple = False
+            else:
+                reading.options[name] = (value, item)
+    close_run()
+    return reading
+
+
+def _member(token: Token, known: tuple[str, ...], what: str) -> ConstraintMember:
+    resource, colon, mark = token.partition(":")
+    return ConstraintMember(resource, _mark(token, mark, known, what) if colon else "")
+
+
+def _bracket(tree: SyntaxTree, known: tuple[str, ...], what: str) -> list[ResourceSet]:
+    members: list[ConstraintMember] = []
+    options: dict[str, tuple[str, Token]] = {}
+    for token in tree.children:
+        assert isinstance(token, Token)
+        if token.type == "MEMBER":
+            members.append(_member(token, known, what))
+        elif token.type == "OPTION":
+            name, _, value = token.partition("=")
+            if name not in ("sequential", "require-all"):
+                raise TransformError(f"'{name}=' is not allowed in a set: expected sequential= or require-all=", token)
+            options[name] = (value, token)
+    if not members:
+        raise TransformError("the set is empty", next((t for t in tree.children if isinstance(t, Token)), None))
+    default = {"sequential": "false"} if tree.data == "parallel_set" else {
+        "sequential": "false", "require-all": "false",
+    }  # fmt: skip
+    return _sets_of(members, options, default)
+
+
+def _sets_of(
+    members: list[ConstraintMember], options: dict[str, tuple[str, Token]], default: dict[str, str]
+) -> list[ResourceSet]:
+    values = default | {name: value for name, (value, _) in options.items()}
+    # True is the default of both and is not written.
+    flags = {name: "false" if value.lower() in _FALSE else "" for name, value in values.items()}
+    sets: list[ResourceSet] = []
+    for member in members:
+        if sets and sets[-1].mark == member.mark:
+            sets[-1] = ResourceSet(
+                (*sets[-1].members, member.resource), member.mark, sets[-1].sequential, sets[-1].require_all
+            )
+        else:
+            sets.append(
+                ResourceSet((member.resource,), member.mark, flags.get("sequential", ""), flags.get("require-all", ""))
+            )
+    return sets
+
+
+def kind_text(token: Token) -> str:
+    """Convert a `KIND:` token or legacy score to an order constraint's kind. Raises TransformError."""
+    text = str(token).removesuffix(":")
+    for kind in KINDS:
+        if kind.lower() == text.lower():
+            return kind
+    if re.match(r"[+-]?\d+$", text):
+        return "Optional" if int(text) == 0 else "Mandatory"
+    if _INFINITY.match(text):
+        return "Mandatory"
+    raise TransformError(f"'{text}' is not a valid order kind ({', '.join(KINDS)}){did_you_mean(text, KINDS)}", token)

@@ -1,0 +1,211 @@
+"""Declarative conversion tables, in which each row maps one field of an object to XML and to crm syntax.
+
+Irregular syntax is handled by a `Row` subclass that is defined next to its table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Generic
+
+from cib.tree.xml import Element, add_element, new_element, tag_of
+from manage.language.object_types.converter_interface import Kind, Kinds, Thing
+from manage.language.quoting_and_highlighting import Writer, quoted
+from manage.language.syntax_tree import SyntaxTree
+from manage.language.syntax_tree_helpers import branches_of, checked_id, setting_of, text_of, tokens_of
+from manage.language.xml_building import Context
+from manage.language.xml_reading import NotExpressible, only
+
+Fields = dict[str, Any]
+"""The field values collected so far for an object."""
+
+
+class Row(Generic[Thing]):
+    """The base class for converting one field of an object. Subclasses override the conversions that apply."""
+
+    attributes: tuple[str, ...] = ()
+    tags: tuple[str, ...] = ()
+    """The child tags that this row handles. An element with content that no row handles is shown as raw XML."""
+
+    def __init__(self, field: str) -> None:
+        self.field = field
+
+    def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        """Extract the field from the object's syntax tree into `found`."""
+
+    def build(self, thing: Thing, element: Element, context: Context) -> None:
+        """Write the field into the object's XML element."""
+
+    def read(self, element: Element, found: Fields) -> None:
+        """Extract the field from the object's XML element into `found`."""
+
+    def write(self, writer: Writer, thing: Thing) -> list[str]:
+        """Return the field in crm syntax, as a list of words."""
+        return []
+
+
+class Attribute(Row[Thing]):
+    """A field that maps to an XML attribute, which is omitted if empty. Subclasses add the crm syntax."""
+
+    def __init__(self, field: str, name: str = "", *, terminal: str = "") -> None:
+        """`name` is the XML attribute, by default the field name with dashes. `terminal` is its grammar terminal."""
+        self.field, self.name, self.terminal = field, name or field.replace("_", "-"), terminal
+        self.attributes = (self.name,)
+
+    def build(self, thing: Thing, element: Element, context: Context) -> None:
+        if value := getattr(thing, self.field):
+            element.set(self.name, value)
+
+    def read(self, element: Element, found: Fields) -> None:
+        found[self.field] = element.get(self.name, "")
+
+
+class Id(Attribute[Thing]):
+    """The field that holds the object's ID."""
+
+    def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        token = tokens_of(tree, self.terminal)[0]
+        found[self.field] = checked_id(token, token.removesuffix(":"))
+
+    def write(self, writer: Writer, thing: Thing) -> list[str]:
+        return [writer.style.identifier(getattr(thing, self.field))]
+
+
+class Value(Attribute[Thing]):
+    """A field that is written as a positional argument."""
+
+    def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        found[self.field] = text_of(tree, self.terminal)
+
+    def write(self, writer: Writer, thing: Thing) -> list[str]:
+        return [quoted(getattr(thing, self.field))]
+
+
+class Setting(Attribute[Thing]):
+    """A field that is written as `NAME=VALUE`, using the XML attribute's name."""
+
+    def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        found[self.field] = setting_of(tree, self.terminal)
+
+    def write(self, writer: Writer, thing: Thing) -> list[str]:
+        value = getattr(thing, self.field)
+        return [writer.option(self.name, value)] if value else []
+
+
+class References(Row[Thing]):
+    """A field that lists the IDs of other objects, each as one word and one child element."""
+
+    def __init__(self, field: str, tag: str, *, terminal: str, prefix: str = "") -> None:
+        self.field, self.tags, self.terminal, self.prefix = field, (tag,), terminal, prefix
+
+    def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        found[self.field] = tuple(token.removeprefix(self.prefix) for token in tokens_of(tree, self.terminal))
+
+    def build(self, thing: Thing, element: Element, context: Context) -> None:
+        for identifier in getattr(thing, self.field):
+            add_element(element, self.tags[0], id=identifier)
+
+    def read(self, element: Element, found: Fields) -> None:
+        found[self.field] = tuple(child.get("id", "") for child in element if child.tag in self.tags)
+
+    def write(self, writer: Writer, thing: Thing) -> list[str]:
+        return [self.prefix + writer.style.reference(identifier) for identifier in getattr(thing, self.field)]
+
+
+class Parts(Row[Thing]):
+    """A field that holds an ordered list of nested objects of the given types."""
+
+    def __init__(self, field: str, *kinds: Kind[Any]) -> None:
+        self.field, self.kinds = field, Kinds(*kinds)
+        self.tags = tuple(self.kinds.by_tag)
+
+    def parse_all(self, tree: SyntaxTree) -> tuple[Any, ...]:
+        """Parse the nested objects from the parent's syntax tree."""
+        kinds = self.kinds.by_symbol
+        return tuple([kinds[each.data].parse(each) for each in branches_of(tree) if each.data in kinds])
+
+    def read_all(self, element: Element) -> tuple[Any, ...]:
+        """Read the nested objects from the parent's XML element."""
+        kinds = self.kinds.by_tag
+        return tuple([kind.read(child) for child in element if (kind := kinds.get(str(child.tag)))])
+
+    def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        found[self.field] = self.parse_all(tree)
+
+    def build(self, thing: Thing, element: Element, context: Context) -> None:
+        for part in getattr(thing, self.field):
+            element.append(self.kinds.for_object(part).build(part, context))
+
+    def read(self, element: Element, found: Fields) -> None:
+        found[self.field] = self.read_all(element)
+
+    def write(self, writer: Writer, thing: Thing) -> list[str]:
+        lines: list[str] = []
+        for part in getattr(thing, self.field):
+            lines += self.kinds.for_object(part).write(writer, part)
+        return lines
+
+
+ID: Row[Any] = Id("id", terminal="ID")
+DESCRIPTION: Row[Any] = Setting("description", terminal="DESCRIPTION")
+
+
+class Table(Kind[Thing]):
+    """An object converter that is defined by one row per field. Row order determines the output order."""
+
+    def __init__(
+        self,
+        type_: type[Thing],
+        keyword: str,
+        tag: str,
+        line: tuple[Row[Thing], ...],
+        below: tuple[Row[Thing], ...] = (),
+        *,
+        symbols: tuple[str, ...] = (),
+        variant: tuple[str, object] | None = None,
+        needs: Callable[[Thing], object] | None = None,
+        first: tuple[str, ...] = (),
+    ) -> None:
+        """Define a type whose `line` rows follow the keyword and whose `below` rows go on continuation lines.
+
+        `symbols` lists its grammar rules, by default the keyword. `needs` tests whether crm syntax can express an
+        object. `first` lists the fields to parse first, so that their errors are reported first.
+        """
+        self.type, self.symbols, self.tags, self.variant = type_, symbols or (keyword,), (tag,), variant
+        self._keyword, self._line, self._below, self._needs = keyword, line, below, needs
+        self._given: Fields = dict([variant] if variant else [])
+        self._rows = line + below
+        self._as_parsed = sorted(self._rows, key=lambda row: (*first, row.field).index(row.field))
+        self._attributes = tuple(name for row in self._rows for name in row.attributes)
+        self._children = tuple(child for row in self._rows for child in row.tags)
+
+    def parse(self, tree: SyntaxTree) -> Thing:
+        found = self._given.copy()
+        for row in self._as_parsed:
+            row.parse(tree, found)
+        return self.type(**found)
+
+    def build(self, thing: Thing, context: Context) -> Element:
+        element = new_element(self.tags[0])
+        for row in self._rows:
+            row.build(thing, element, context)
+        return element
+
+    def read(self, element: Element) -> Thing:
+        only(element, *self._attributes, tags=self._children)
+        found = self._given.copy()
+        for row in self._rows:
+            row.read(element, found)
+        thing = self.type(**found)
+        if self._needs is not None and not self._needs(thing):
+            raise NotExpressible(f"{tag_of(element)} without the fields that crm syntax requires")
+        return thing
+
+    def write(self, writer: Writer, thing: Thing) -> list[str]:
+        words = [writer.style.keyword(self._keyword)]
+        for row in self._line:
+            words += row.write(writer, thing)
+        lines = [" ".join(words)]
+        for row in self._below:
+            lines += row.write(writer, thing)
+        return lines

@@ -1,0 +1,83 @@
+"""An editable copy of the cluster status for what-if simulations."""
+
+from __future__ import annotations
+
+import time
+
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.tree.xml import Element, children, clone, to_line
+from manage.simulation.event_injection import inject
+from manage.simulation.injected_events import Injections
+from manage.simulation.input_cib import read_document
+from manage.simulation.node_loss import node_loss_injections
+from manage.simulation.status_updates import write_changes
+from manage.simulation.transition_steps import PlannedStep, planned_steps
+from manage.simulation.transition_summary import summarize
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
+from pengine.scheduler import decide
+from pengine.simulation.graph_execution import simulate
+from pengine.status.cluster import read_cluster
+from pengine.transition.graph_builder import build_graph
+from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
+
+
+class StatusCopy:
+    """A CIB with a simulated status. `origin` names its source, and `changes` describes the injected events."""
+
+    def __init__(self, origin: str, data: bytes) -> None:
+        """Parse the CIB `data`. Raises Failure if it is invalid."""
+        self.origin = origin
+        self.changes: list[str] = []
+        self._root, self.warnings = read_document(origin, data)
+
+    def cluster(self) -> Cluster:
+        """Return the scheduler's model of this copy, before any placement."""
+        state = unpack_element(self._root, process_zone(), as_run=is_of_pacekeeper(self._root))
+        return read_cluster(state, int(time.time()), sanitized=True)
+
+    def change(self, injections: Injections, words: str) -> list[str]:
+        """Inject events, and return messages for those that failed. Raises Failure for an unknown node."""
+        return self._inject(self.cluster(), injections, words)
+
+    def _inject(self, cluster: Cluster, injections: Injections, words: str) -> list[str]:
+        done, problems = inject(self._root, cluster, injections)
+        if done or injections.quorum:
+            self.changes.append(words)
+        return problems
+
+    def lose(self, node: str) -> None:
+        """Simulate the failure of a node. Raises Failure for an unknown node."""
+        cluster = self.cluster()
+        self._inject(cluster, node_loss_injections(cluster, node), f"node {node} unclean")
+
+    def run_transition(self) -> list[PlannedStep]:
+        """Simulate the next transition on this copy, and return its steps."""
+        cluster = self.cluster()
+        with paused_gc():
+            decide(cluster)
+            graph = build_graph(cluster)
+            done = planned_steps(summarize(cluster))
+            write_changes(self._root, simulate(cluster, graph, ()).changes)
+        return done
+
+    @property
+    def status(self) -> Element:
+        """The `status` element."""
+        return next(child for child in children(self._root) if child.tag == "status")
+
+    @property
+    def document(self) -> bytes:
+        """The serialised CIB, with the simulated status and the original configuration."""
+        return to_line(self._root).encode()
+
+    def combined_with(self, cib: Element) -> bytes:
+        """Return `cib` serialised with this copy's status and quorum instead of its own."""
+        changed = clone(cib)
+        for child in children(changed):
+            if child.tag == "status":
+                changed.remove(child)
+        changed.append(clone(self.status))
+        changed.set("have-quorum", self._root.get("have-quorum", "0"))
+        return to_line(changed).encode()

@@ -1,0 +1,59 @@
+"""Reads the results of the health checks that the DC runs in the background."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+import msgspec
+
+from crmd.client import Client, ClientError
+from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
+from ipc import exit_codes
+from ipc.transport.safe_decoding import from_json
+from manage.status.health_finding import UNSEEN, Finding
+
+NO_DC = "there is no DC"
+RESTRICTED = "their results require read access to the whole configuration on a member"
+_WAIT_S, _POLL_S = 20.0, 0.5
+
+
+def decode_report(answer: bytes) -> HealthReport:
+    """Decode the DC's answer to READ_HEALTH."""
+    try:
+        return from_json(answer, HealthReport)
+    except msgspec.MsgspecError:
+        return HealthReport(b"", "the DC runs a version without the background health check")
+
+
+def findings_in(report: HealthReport) -> list[Finding]:
+    """Return the findings of a report, or a finding that explains why there are none."""
+    try:
+        return from_json(report.findings, list[Finding])
+    except msgspec.MsgspecError:
+        return [not_run(report.reason or "the DC's report cannot be read")]
+
+
+def not_run(reason: str) -> Finding:
+    """Return the finding that replaces the results of all checks that query the nodes."""
+    return Finding.of(UNSEEN, "live.not-run", "the checks on the nodes were not run", reason)
+
+
+def read_report(client: Client) -> list[Finding]:
+    """Fetch the findings from the DC. Wait a short time if it has no result yet."""
+    deadline = time.monotonic() + _WAIT_S
+    try:
+        while dc := client.state().dc:
+            report = decode_report(client.incidents(dc, READ_HEALTH))
+            if not report.is_pending or time.monotonic() > deadline:
+                return findings_in(report)
+            time.sleep(_POLL_S)
+    except ClientError as error:
+        return [not_run(RESTRICTED if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text)]
+    return [not_run(NO_DC)]
+
+
+def expire_report(client: Client) -> None:
+    """Ask the DC to repeat the check early. If the request fails, the next regular run updates the report."""
+    with suppress(ClientError):
+        client.incidents(client.state().dc, EXPIRE_HEALTH)

@@ -1,0 +1,47 @@
+"""The names of the health checks, and the result of each check."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Literal
+
+from msgspec import Struct
+
+from manage.status.health_finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Finding
+
+Result = Literal["fail", "warn", "not-run", "pass"]
+RESULTS: dict[str, Result] = {WRONG: "fail", RISK: "warn", UNSEEN: "not-run", WELL: "pass"}
+CHECKS = (
+    "nodes", "quorum", "resources", "failures", "fencing", "configuration", "constraints", "monitors", "machines",
+    "surroundings",
+)  # fmt: skip
+"""The checks that apply to every cluster. Others, such as `replication`, are listed only if they have a finding."""
+
+
+class CheckResult(Struct, frozen=True):
+    """The result of one health check."""
+
+    name: str
+    result: Result
+    checked_at: int
+    """The time of its oldest evidence, in seconds since the epoch. 0 if it uses only the current cluster state."""
+
+
+def by_severity(findings: Iterable[Finding]) -> list[Finding]:
+    """Return the findings with the most severe first."""
+    return sorted(findings, key=lambda finding: LEVELS.index(finding.level))
+
+
+def check_results(findings: Iterable[Finding]) -> list[CheckResult]:
+    """Return the most severe result of each check. A check passes only if a finding says so."""
+    by_check: dict[str, list[Finding]] = {name: [] for name in CHECKS}
+    for finding in by_severity(findings):
+        by_check.setdefault(finding.check, []).append(finding)
+    return [
+        CheckResult(
+            name,
+            RESULTS[found[0].level if found else UNSEEN],
+            min((each.checked_at for each in found if each.checked_at), default=0),
+        )
+        for name, found in by_check.items()
+    ]

@@ -1,0 +1,53 @@
+"""Health findings for the notices of the controller and the scheduler that no other finding covers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from ipc.status_notices import Topic
+from manage.status.health_finding import RISK, Finding
+from manage.status.model import ClusterStatus
+from manage.status.stopped_resources import StoppedResources
+
+_COVERED_BY = {
+    "no-quorum": {"quorum.lost", "quorum.partitioned"},
+    "fencing-disabled": {"fencing.disabled"},
+}
+"""For a notice's code, the codes of the findings that report the same condition."""
+
+
+def about_notices(status: ClusterStatus, idle: list[StoppedResources], found: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield a warning for each notice whose condition is not among the findings."""
+    codes = {each.code for each in found}
+    failing = {name for each in found for name in each.resources}
+    misconfigured = {str(each.facts["id"]) for each in found if each.code == "configuration.report"}
+    stopped = {name for each in idle for name in each.names}
+    groups = ([member.id for member in resource.primitives()] for resource in status.resources)
+    explained = stopped | {member for members in groups if not stopped.isdisjoint(members) for member in members}
+    explained |= {node.name for node in status.nodes if node.unclean or node.absent}
+    covered = {"repeating": failing, "configuration": misconfigured, "state": explained}
+    for text in status.advice:
+        topic = topic_of(status, text)
+        if not codes.isdisjoint(_COVERED_BY.get(topic.code, ())):
+            continue
+        if not any(name in covered.get(topic.code, ()) for name in topic.subjects):
+            yield Finding.of(RISK, f"notices.{topic.code}", text, facts={"id": ",".join(topic.subjects)})
+
+
+def topic_of(status: ClusterStatus, text: str) -> Topic:
+    """Return the topic of an entry of `status.advice`."""
+    return status.topics.get(text) or _parse_released(text)
+
+
+def _parse_released(text: str) -> Topic:
+    """Classify a notice of a released version, which sends only the text."""
+    if ignored := re.match(r"(?:constraint |resource |bundle )?(\S+) is (?:ignored|not run)", text):
+        return Topic("configuration", (ignored[1],))
+    if "no quorum" in text:
+        return Topic("no-quorum")
+    if text.startswith("Fencing is off"):
+        return Topic("fencing-disabled")
+    if text.startswith("The same is tried again and again"):
+        return Topic("repeating", tuple(re.findall(r" (\S+?)_(?:migrate_)?[a-z-]+_\d+\b", text)))
+    return Topic("state", (text.removeprefix("node ").partition(" ")[0],))

@@ -1,0 +1,176 @@
+"""Health findings about resources that are stopped, failing, unmanaged or unmonitored."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from msgspec.structs import replace
+
+from manage.common.suggested_fix import advise
+from manage.status.config_change_summary import label_for_enabling
+from manage.status.health_finding import RISK, WRONG, Finding
+from manage.status.model import ClusterStatus, FailureView, ResourceView
+from manage.status.node_health_checks import END_MAINTENANCE
+from manage.status.stopped_resources import StoppedResources, failure_cause, newest_failure, show_failures
+
+_INFINITELY_OFTEN = 1_000_000
+_FLAPPING_COUNT, _FLAPPING_S = 3, 120
+"""A resource is flapping if it has this many failures and the last one is this recent."""
+
+
+def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
+    """Report resources that do not run, run twice, have no failover node, or are not managed."""
+    if status.summary.maintenance_mode:
+        summary, deed = "the cluster is in maintenance", label_for_enabling("maintenance-mode")
+        yield Finding.of(
+            RISK,
+            "resources.maintenance-mode",
+            summary,
+            "resources are not monitored or recovered",
+            remedy=END_MAINTENANCE,
+            deed=deed,
+        )
+    if status.summary.stop_all:
+        advice = advise("Allow the resources to start", "crm configure property", "stop-all-resources=false")
+        summary = "all resources are stopped because stop-all-resources is set"
+        yield Finding.of(RISK, "resources.stop-all", summary, remedy=advice)
+    offline = {(node.name,) for node in status.nodes if node.absent or (node.kind == "remote" and not node.online)}
+    for each in idle:
+        if not each.for_quorum and each.names not in offline:  # A connection is reported with its node.
+            yield Finding.of(
+                WRONG,
+                "resources.not-running",
+                each.summary,
+                each.cause,
+                remedy=each.remedy,
+                last=each.last,
+                resources=each.names,
+                facts={"reason": each.kind},
+            )
+    reported = {name for each in idle for name in each.names}
+    yield from _without_failover_node(status, reported)
+    unmanaged: dict[str, Finding] = {}
+    for resource in status.resources:
+        if resource.disabled or resource.kind in ("clone", "bundle"):
+            continue
+        for primitive in resource.primitives():
+            name, nodes = primitive.id, tuple(node.name for node in primitive.nodes if node.online)
+            if primitive.disabled or primitive.not_run or name in reported:
+                continue
+            if len(nodes) > 1 and not primitive.agent.startswith("stonith:"):
+                code, summary = "resources.multiple-active", f"{name} runs on {', '.join(nodes)}"
+                yield Finding.of(
+                    WRONG,
+                    code,
+                    summary,
+                    "it must be active on only one node",
+                    resources=(name,),
+                    facts={"nodes": nodes},
+                )
+            elif nodes and not primitive.managed and not _inherits_maintenance(primitive, status):
+                is_whole = resource.maintenance if primitive.maintenance else not resource.managed
+                unmanaged[resource.id if is_whole else name] = _unmanaged(resource if is_whole else primitive)
+    yield from unmanaged.values()
+
+
+def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
+    """Report the fail counts of resources that are not already reported as `idle`."""
+    reported = {name for each in idle for name in each.names}
+    places: dict[str, list[tuple[int, str, int]]] = {}
+    for node, histories in status.history:
+        for history in histories:
+            if history.fail_count > 0 and history.resource not in reported:
+                places.setdefault(history.resource, []).append((history.last_failure, node.name, history.fail_count))
+    remote = {node.name for node in status.nodes if node.kind != "cluster"}
+    for resource, failures in places.items():
+        subject = f"the connection to {resource}" if resource in remote else resource
+        nodes = tuple(node for _, node, _ in failures)
+        last, where, count = max(failures)
+        failure = newest_failure(status, resource, where)
+        often = f" {count} times" if 1 < count < _INFINITELY_OFTEN else ""
+        if _FLAPPING_COUNT <= count < _INFINITELY_OFTEN and status.summary.updated - last < _FLAPPING_S:
+            level, code, summary = WRONG, "failures.flapping", f"{subject} keeps failing,{often} on {where}"
+        else:
+            level, code, summary = RISK, "failures.failed", f"{subject} has failed{often} on {', '.join(nodes)}"
+        finding = Finding.of(
+            level,
+            code,
+            summary,
+            _with_task(failure) if failure is not None else "",
+            remedy=show_failures(resource),
+            last=last,
+            resources=(resource,),
+            facts={"nodes": nodes, "count": count},
+        )
+        yield replace(finding, text=f"{summary} ({finding.cause})") if finding.cause else finding
+
+
+def about_monitors(status: ClusterStatus, unmonitored: Collection[str], disabled: Collection[str]) -> Iterator[Finding]:
+    """Report each active resource that is among the `unmonitored` primitives. Some have a `disabled` monitor."""
+    active = {each.id.partition(":")[0] for top in status.resources for each in top.primitives() if each.nodes}
+    for name in unmonitored:
+        if name in active:
+            advice = advise("Add a monitor", "crm configure monitor", name, "30s")
+            if name in disabled:
+                advice = advise("Remove enabled=false from its monitor", "crm configure edit", name)
+            summary, cause = f"{name} is not monitored", "the cluster will not notice if it fails"
+            yield Finding.of(RISK, "monitors.missing", summary, cause, remedy=advice, resources=(name,))
+
+
+def _without_failover_node(status: ClusterStatus, reported: set[str]) -> Iterator[Finding]:
+    """Report active resources whose agent or software is missing on all other nodes that the constraints allow."""
+    if not status.summary.symmetric:
+        return
+    contained = {each.id for top in status.resources if top.kind == "bundle" for each in top.primitives()}
+    hosts = [node for node in status.nodes if node.online and node.container not in contained]
+    for resource in status.resources:
+        for primitive in resource.primitives() if resource.kind in ("primitive", "group") else ():
+            banned = {ban.node for ban in status.bans if ban.resource in (resource.id, primitive.id)}
+            online = [node.name for node in hosts if node.name not in banned]
+            others = [name for name in online if name not in {node.name for node in primitive.nodes}]
+            if not primitive.nodes or not others or primitive.id in reported:
+                continue
+            if all(name in primitive.probe_failures for name in others):
+                reasons = "; ".join(dict.fromkeys(primitive.probe_failures[name] for name in others))
+                finding = Finding.of(
+                    RISK,
+                    "resources.no-failover-node",
+                    f"{primitive.id} can run only on {primitive.nodes[0].name} and cannot fail over",
+                    f"{', '.join(others)}: {reasons}",
+                    remedy=advise("Show what the other nodes lack", "crm explain", primitive.id),
+                    resources=(primitive.id,),
+                    facts={"nodes": tuple(others)},
+                )
+                yield replace(finding, text=f"{finding.summary}; {finding.cause}")
+
+
+def _unmanaged(resource: ResourceView) -> Finding:
+    name = resource.id
+    if resource.maintenance:
+        return Finding.of(
+            RISK,
+            "resources.maintenance",
+            f"{name} is in maintenance",
+            "it is not monitored or recovered",
+            remedy=advise("When the work is finished, end the maintenance", "crm maintenance off", name),
+            resources=(name,),
+            deed=label_for_enabling("maintenance", name),
+        )
+    summary, advice = f"{name} is unmanaged", advise("Let the cluster manage it", "crm resource manage", name)
+    return Finding.of(
+        RISK,
+        "resources.unmanaged",
+        summary,
+        "the cluster will not recover it if it fails",
+        remedy=advice,
+        resources=(name,),
+    )
+
+
+def _inherits_maintenance(primitive: ResourceView, status: ClusterStatus) -> bool:
+    return status.summary.maintenance_mode or any(node.maintenance for node in primitive.nodes)
+
+
+def _with_task(failure: FailureView) -> str:
+    reason = failure_cause(failure)
+    return reason if reason.startswith(f"{failure.task} ") else f"{failure.task}: {reason}"
