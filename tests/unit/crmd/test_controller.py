@@ -178,7 +178,7 @@ def test_clock_skew_from_the_dc_and_its_end_are_logged() -> None:
     cluster.run(6_000)
 
     assert [line.partition(":")[0] for line in cluster.told("clock.apart")] == ["n2"]
-    assert "90 s ahead of that of the DC n1: failure-timeout" in cluster.told("clock.apart")[0]
+    assert "90 s ahead of that of the DC n1, so failure-timeout" in cluster.told("clock.apart")[0]
     assert cluster.told("clock.agrees") == ["n2: this node's clock is in sync with the DC n1 again"]
 
 

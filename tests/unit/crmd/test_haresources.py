@@ -132,7 +132,7 @@ MALFORMED = [
     ("node1 255.255.255.255", "haresources:1: error: not a host address: '255.255.255.255'; expected an address"),
     ("node1 10.0.0.1/0", "haresources:1: error: invalid prefix length: '0'; expected a number from 1 to 32"),
     ("node1 10.0.0.1/0.0.0.0", "haresources:1: error: invalid prefix length: '0.0.0.0'; expected a number"),
-    ("node1 10.0.0.0/24", "error: cannot use the network or broadcast address of 10.0.0.0/24: '10.0.0.0'; expected another"),
+    ("node1 10.0.0.0/24", "error: cannot use the network or broadcast address of 10.0.0.0/24: '10.0.0.0'; expected a host address"),
     ("node1 10.0.0.255/24/eth0", "error: cannot use the network or broadcast address of 10.0.0.0/24: '10.0.0.255'; expected"),
     ("node1 10.0.0.1/24/eth0/10.9.9.9", "error: the broadcast address is outside the subnet: '10.9.9.9'; expected an address in 10.0.0.0/24"),
     ("node1 IPv6addr", "haresources:1: error: IPv6addr: not an IPv6 address; expected IPv6addr::ADDRESS"),

@@ -66,8 +66,8 @@ def test_node_loss_is_reported_with_fencing_and_downtime():
     facts = [fenced(101_000), done(103_000, "start", "n2", took=500)]
     (incident,) = look(chronicle, facts, mail("n2"), 103_250)
     assert describe_incident(incident, 200_000) == (
-        "n3 lost (no answer on any link); fenced after 1.0 s; mail on n2 after 3.0 s, down for 1 to 6 s. "
-        "Left to do then: start n3 again"
+        "n3 lost (no heartbeat on any link); fenced after 1.0 s; mail running on n2 after 3.0 s, downtime 1 to 6 s. "
+        "Unresolved at the time: start n3 again"
     )
     assert chronicle.open == []
 
@@ -85,7 +85,7 @@ def test_recovery_between_two_observations_is_recorded():
     facts = [done(10_000, "monitor", "n3", "it does not run"), done(10_050, "stop", "n3"), done(10_200, "start", "n3")]
     (incident,) = look(watching(), facts, mail("n3", "troubled"), 10_300)
     assert incident.outages == [Outage("mail", 7900, 10_000, 10_100, 10_200, ("n3",))]
-    assert incident.left == ["'crm resource cleanup mail'"]
+    assert incident.left == ["run 'crm resource cleanup mail'"]
 
 
 def test_failed_attempts_keep_the_incident_open_until_manual_recovery():
@@ -223,7 +223,7 @@ def test_rejoin_before_fencing_completes_does_not_hide_the_outage():
     (survivor,) = look(chronicle, facts, mail("n2"), 106_250)
     of_the_victim = Incident(["n3"], [Step(104_002, "n3 fenced")], nodes=["n3"], ended=104_002)
     (told,) = merged([of_the_victim, survivor], 200_000)
-    assert [step.text for step in told.steps] == ["n3 lost (no answer on any link)", "n3 fenced"]
+    assert [step.text for step in told.steps] == ["n3 lost (no heartbeat on any link)", "n3 fenced"]
     assert told.outages[0].bounds(0, 200_000) == (1900, 9000)
 
 
@@ -237,7 +237,10 @@ def test_paused_node_reports_the_outage_if_no_other_node_can():
     ]
     facts = [fact for at, event in events for fact in collector.facts(event, [], document(), at, at)]
     (incident,) = look(watching("n3"), [*facts, done(24_000, "probe", "n3")], mail("n3"), 24_250)
-    assert describe_incident(incident, 30_000) == "n3 lost (it paused); mail on n3 after 1.2 s, down for at most 17 s"
+    assert (
+        describe_incident(incident, 30_000)
+        == "n3 lost (the node paused); mail running on n3 after 1.2 s, downtime at most 17 s"
+    )
     assert merged([incident], 30_000) == [incident]
     of_another = seen("n1", 12_000, most=13_000)
     assert merged([incident, msgspec.structs.replace(of_another, ended=24_000)], 30_000)[0].seen_by == ["n1"]
@@ -359,7 +362,11 @@ def test_steps_of_released_versions_get_codes(tmp_path: Path, text, code, node):
     line = {"seen_by": ["n1"], "steps": [{"at": 1, "text": text}], "ended": 2}
     (tmp_path / storage.ENDED).write_bytes(msgspec.json.encode(line))
     (incident,) = IncidentFiles(tmp_path).account(0).incidents
-    assert (incident.cause, incident.code, incident.steps[0].event.node) == (text, code, node)
+    reworded = {
+        "n3 lost (no answer on any link)": "n3 lost (no heartbeat on any link)",
+        "n3 fenced for root on n1": "n3 fenced at the request of root on n1",
+    }
+    assert (incident.cause, incident.code, incident.steps[0].event.node) == (reworded.get(text, text), code, node)
 
 
 def test_text_is_rendered_from_the_code_unless_the_code_is_from_a_later_version():
@@ -376,7 +383,9 @@ def test_every_code_has_a_text_and_is_documented(code):
 
 
 def test_a_guest_that_went_down_before_this_node_joined_is_no_new_incident():
-    assert look(watching(), [NodeLost(5000, "g1", 3000, FENCED, is_guest=True)], mail("n3"), 5250) == []
+    assert (
+        look(watching(), [NodeLost(5000, "g1", 3000, FENCED, is_guest=True, was_fenced=True)], mail("n3"), 5250) == []
+    )
 
 
 def test_the_start_of_another_replica_does_not_prove_that_the_primary_was_down():

@@ -57,7 +57,9 @@ def test_cleanup_of_a_deleted_resource_reports_where_it_may_still_run() -> None:
 
 def test_full_cleanup_names_the_orphans_that_it_clears() -> None:
     text = forgotten(with_a_resource_that_can_not_be_stopped(), CleanupResource(5))
-    assert text.startswith("everything was cleaned up and will be probed again; old is no longer configured")
+    assert text.startswith(
+        "everything was cleaned up and will be probed again; cleared the state of old, which is no longer configured"
+    )
 
 
 def test_full_cleanup_keeps_active_orphans_that_will_be_stopped() -> None:

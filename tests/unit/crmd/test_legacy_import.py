@@ -175,13 +175,13 @@ def test_plugins_without_an_equivalent_fence_agent_are_kept(line: str, parameter
 
 
 STONITH_MALFORMED = [
-    ("stonith baytech /nowhere", "stonith: cannot read the parameter file: '/nowhere'; expected the parameters of baytech"),
+    ("stonith baytech /nowhere", "stonith: cannot read the parameter file: '/nowhere'; expected a file with the parameters of baytech"),
     ("stonith_host * null node1 node2", "stonith_host: unknown device type: 'null'; expected a fence agent (fence_*), external/*, or one of"),
     ("stonith_host * external/a/b a=b", "stonith_host: unknown device type: 'external/a/b'; expected a fence agent"),
-    ("stonith_host * external/ipmi n2 secret", "stonith_host: external/ipmi has 2 parameters; expected 5 (hostname, ipaddr"),
+    ("stonith_host * external/ipmi n2 secret", "stonith_host: wrong number of parameters for external/ipmi (2 given); expected 5 (hostname, ipaddr"),
     ("stonith_host * fence_x secret", "stonith_host: parameter 1 of fence_x has no name; expected name=value pairs"),
-    ("stonith_host * baytech 10.0.0.3 secret", "stonith_host: baytech has 2 parameters; expected 3 (ip, username, password)"),
-    ("stonith_host * baytech 10.0.0.3 a secret b", "stonith_host: baytech has 4 parameters; expected 3 (ip, username"),
+    ("stonith_host * baytech 10.0.0.3 secret", "stonith_host: wrong number of parameters for baytech (2 given); expected 3 (ip, username, password)"),
+    ("stonith_host * baytech 10.0.0.3 a secret b", "stonith_host: wrong number of parameters for baytech (4 given); expected 3 (ip, username"),
     ("stonith_host * baytech", "stonith_host: missing parameters for baytech; expected 3 (ip, username, password)"),
 ]  # fmt: skip
 """Lines of ha.cf that can't become devices, and what is said of them; never a word that may be a password."""

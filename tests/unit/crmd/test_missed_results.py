@@ -19,7 +19,7 @@ class Counting:
     def judge(self, node: str, result: Finished) -> Judgement:
         return Judgement(None, "unexpected", "value++")
 
-    def landed(self, node: str, result: Finished) -> None:
+    def result_recorded(self, node: str, result: Finished) -> None:
         pass
 
 

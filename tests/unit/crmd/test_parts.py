@@ -59,7 +59,7 @@ class TestMembership:
         assert membership.controllers_up() == {"n1": True, "n2": True}
 
     def test_membership_is_described_in_one_line(self) -> None:
-        assert describe_view(view(2, N1, left=("n2",), lost=("n3",))) == "view 2: n1; lost n3; left n2"
+        assert describe_view(view(2, N1, left=("n2",), lost=("n3",))) == "membership 2: n1; lost n3; left n2"
 
 
 class Replica:

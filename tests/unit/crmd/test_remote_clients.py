@@ -262,7 +262,7 @@ def test_failed_logins_throttle_the_address(door: Door) -> None:
     def body() -> None:
         door.say(CIB_passwd="guess")
         for _ in range(5):
-            with pytest.raises(ClientError, match="is wrong"):
+            with pytest.raises(ClientError, match="invalid user name, password or certificate"):
                 Client.connect()
         door.say(CIB_passwd="secret")
         with pytest.raises(ClientError, match="try again in 60 s") as caught:
@@ -283,7 +283,7 @@ def test_missing_ca_certificate_error_names_its_location(
 ) -> None:
     monkeypatch.delenv("CIB_ca_file")
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path / "nothing"))
-    with pytest.raises(ClientError, match=r"copy ca\.pem from") as caught:
+    with pytest.raises(ClientError, match=r"copy remote/ca\.pem from") as caught:
         Client.connect(None)
     assert caught.value.rc == 78
     assert isinstance(door.node.directories, NodeDirectories)

@@ -73,7 +73,7 @@ def test_an_outage_on_a_remote_node_begins_with_its_loss():
     recovery = [facts[0], fenced(101_000, "db7"), done(103_000, "start", "n2")]
     (incident,) = look(chronicle, recovery, mail("n2"), 103_250)
     assert describe_incident(incident, 200_000).startswith(
-        "db7 lost (silent); fenced after 1.0 s; mail on n2 after 3.0 s"
+        "db7 lost (silent); fenced after 1.0 s; mail running on n2 after 3.0 s"
     )
 
 

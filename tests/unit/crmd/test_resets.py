@@ -120,7 +120,7 @@ def test_node_that_rejoins_before_a_slow_reset_is_fenced_once(nodes: int) -> Non
 
     assert join_of(cluster, victim) == "pending"
     assert (
-        f"No resources will be started on {victim} until its pending fencing has finished."
+        f"{victim} cannot start resources until its pending fencing has finished."
         in cluster.state(cluster.acting_dc()).advice
     )
     assert cluster.where("a" if nodes == 2 else "b") == [], "it may run there by hand, and nobody has looked"

@@ -41,7 +41,7 @@ def test_users_have_a_quota_and_cannot_use_the_root_reserve() -> None:
         shares.enter(seat("another"), 0)
     held = [seat("root", trusted=True) for _ in range(CONNECTIONS_MAX - OF_LIMITED)]
     assert [shares.enter(one, 0) for one in held] == [None] * len(held)
-    with pytest.raises(QuotaExceeded, match=f"{CONNECTIONS_MAX} connections are open"):
+    with pytest.raises(QuotaExceeded, match=f"reached its limit of {CONNECTIONS_MAX} connections"):
         shares.enter(seat("root", trusted=True), 0)
     shares.leave(held[0])
     shares.enter(seat("root", trusted=True), 0)
@@ -83,7 +83,7 @@ def test_pending_requests_count_until_answered_even_after_disconnect() -> None:
     shares.enter(tool, 0)
     counted = [shares.ask(tool) for _ in range(OPEN_OF_ONE_MAX)]
     shares.leave(tool)
-    with pytest.raises(QuotaExceeded, match="this user has 256 requests"):
+    with pytest.raises(QuotaExceeded, match="this user has 256 unanswered requests"):
         shares.ask(seat("alice"))
     for _ in range(2 * OPEN_OF_ONE_MAX):
         shares.ask(root)

@@ -8,7 +8,7 @@ from crmd.member.remote_connections import Connections
 
 def no_connections():
     histories = Mock(states=lambda: ())
-    return Mock(Connections, histories=histories, names=lambda: (), in_flight=lambda: (), takes=lambda _order: False)
+    return Mock(Connections, histories=histories, names=lambda: (), in_flight=lambda: (), handles=lambda _order: False)
 
 
 def no_routes():

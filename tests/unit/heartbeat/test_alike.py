@@ -50,7 +50,7 @@ def told(*members: NodeFiles) -> list[str]:
 )
 def test_differing_node_is_named_and_no_restart_is_advised(line: str) -> None:
     found = told(member("n1"), member("n2"), member("n3", file=f"{line}\ndebug 1"))
-    assert any(each.startswith(f"n3 has another {line.split()[0]} than n1 and n2 (") for each in found)
+    assert any(each.startswith(f"n3 has a different {line.split()[0]} setting from n1 and n2 (") for each in found)
     assert not any("heartbeat re" in each for each in found)
 
 
@@ -63,10 +63,10 @@ def test_unapplied_change_is_reported_until_all_nodes_apply_it() -> None:
     new = "deadtime 30"
     found = told(member("n1", new, new), member("n2", new, new), member("n3", "", new))
     assert found == [
-        "n3: deadtime: 30000ms, until then 5000ms. Warning: A restart stops or moves the resources on n3. "
+        "n3: deadtime: 30000ms (currently 5000ms). Warning: A restart stops or moves the resources on n3. "
         "Restart the cluster software: run 'heartbeat restart' on n3",
-        "until the next start n3 has another deadtime than n1 and n2 (5s, not 30s): "
-        "their files are alike, and not in force on n3 yet",
+        "until the next restart, n3 has a different deadtime setting from n1 and n2 (5s, not 30s): "
+        "ha.cf is the same on all nodes, but is not yet applied on n3",
     ]
 
 

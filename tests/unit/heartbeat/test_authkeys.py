@@ -54,7 +54,7 @@ MALFORMED = [
     ("auth 1 2\n1 sha1 x", "authkeys:1: error: auth: invalid value: '1 2'; expected auth N"),
     ("auth 1\nauth 1\n1 sha1 x", "authkeys:2: error: duplicate auth line (first on line 1); expected one auth line"),
     ("auth 16\n16 sha1 x", "authkeys:2: error: invalid key number: '16'; expected a number from 1 to 15"),
-    ("auth 1\n1 sha1", "authkeys:2: error: key 1: no key; expected 1 sha1 KEY"),
+    ("auth 1\n1 sha1", "authkeys:2: error: key 1: the secret is missing; expected 1 sha1 KEY"),
     ("auth 1\n1 sha3 x", "authkeys:2: error: key 1: unknown method: 'sha3'; expected one of crc, md5, sha1, sha256"),
     ("auth 1\n1 geheim", "authkeys:2: error: key 1: unknown method; expected one of crc, md5, sha1, sha256, aes256-gcm"),
     ("auth 1\n1 sha1 a\0b", "authkeys:2: error: the line contains a NUL byte; expected text"),

@@ -115,7 +115,7 @@ def test_stopping_a_stopped_node_succeeds(here: Installation) -> None:
 def test_check_accepts_a_valid_configuration(here: Installation) -> None:
     done = here.run("check")
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout == f"{here.base}/config: the configuration of 2 nodes can be used\n"
+    assert done.stdout == f"{here.base}/config: the configuration of 2 nodes is valid\n"
 
 
 def test_errors_in_all_three_files_are_reported_and_prevent_the_start(here: Installation) -> None:
@@ -133,7 +133,7 @@ def test_errors_in_all_three_files_are_reported_and_prevent_the_start(here: Inst
         f"{config}/ha.cf:7:10: error: deadtime: invalid value: 'never'; "
         "expected seconds such as 2 or 0.5, or with a unit: 1500ms, 2s, 1m",
         f"{config}/ha.cf:8: warning: serial is not supported and ignored: "
-        "links are bcast, mcast and ucast; serial lines do not exist here",
+        "serial links are not available; use bcast, mcast or ucast",
         f"{config}/authkeys:1: error: auth: undefined key number: '2'; expected a line `2 METHOD KEY`",
         f"{config}/haresources:1: error: invalid prefix length: '99'; "
         "expected a number from 1 to 32, as in 172.16.20.100/16",
@@ -146,7 +146,7 @@ def test_errors_in_all_three_files_are_reported_and_prevent_the_start(here: Inst
     ("line", "expected"),
     [
         ("bcast nosuch0", "bcast nosuch0: there is no network interface nosuch0; this machine has lo"),
-        ("ucast lo no.such.host.invalid", "the host name no.such.host.invalid does not resolve to an IPv4 address"),
+        ("ucast lo no.such.host.invalid", "the host name no.such.host.invalid does not resolve to an IPv4 or IPv6"),
     ],
 )
 def test_missing_prerequisites_are_reported_before_the_start(here: Installation, line: str, expected: str) -> None:

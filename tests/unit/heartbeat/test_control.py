@@ -26,7 +26,7 @@ class Shell:
         self.events: list[ControlEvent] = []
         self.notes: list[Note] = []
 
-    def give(self, event: ControlEvent) -> None:
+    def queue_event(self, event: ControlEvent) -> None:
         self.events.append(event)
 
     def status(self) -> Status:
@@ -47,7 +47,7 @@ class Client:
     async def receive(self) -> bytes | None:
         return self._payloads.pop(0) if self._payloads else None
 
-    def take_at_most(self, frame_bytes: int) -> None: ...
+    def set_frame_limit(self, frame_bytes: int) -> None: ...
 
     def send(self, payload: bytes) -> None:
         self.heard.append(payload)

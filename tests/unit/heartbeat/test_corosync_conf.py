@@ -37,13 +37,13 @@ def test_only_the_line_of_a_value_changes(end):
 
 
 def test_node_must_be_specified_if_there_are_several():
-    with pytest.raises(BadConf, match="there are 2 sections"):
+    with pytest.raises(BadConf, match=r"there are 2 nodelist\.node sections"):
         with_value(CONF, "nodelist.node.name", "x")
     assert parse(with_value(CONF, "nodelist.node.ring0_addr", "c", 1)).all("nodelist.node.ring0_addr") == [
         "fd00::1",
         "c",
     ]
-    with pytest.raises(BadConf, match="number 2: there are 2"):
+    with pytest.raises(BadConf, match="index 2: the file has 2"):
         with_value(CONF, "nodelist.node.name", "x", 2)
 
 

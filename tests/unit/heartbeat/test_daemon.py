@@ -303,7 +303,7 @@ def test_rolling_change_of_links_and_keys_loses_no_view_or_message(nodes: tuple[
 
     for old, text, change in (
         ("auth 1\n", "auth 1\n2 aes256-gcm another-secret-for-tests\n", "key 2: added"),
-        ("auth 1\n", "auth 2\n", "auth: 2, before 1"),
+        ("auth 1\n", "auth 2\n", "auth: 2 (was 1)"),
         ("1 aes256-gcm a-secret-for-tests\n", "", "key 1: removed"),
     ):
         assert [node.edit("authkeys", old, text).changes for node in nodes] == [(change,)] * 2
@@ -327,7 +327,7 @@ def test_reload_rejects_invalid_files_and_names_settings_that_need_a_restart(clu
     taken = first.edit("ha.cf", "ucast none", "ping 127.0.0.1\nucast lo")
     assert taken.changes == ("ping added: 127.0.0.1",)
     taken = first.edit("ha.cf", "deadtime 600ms", "deadtime 900ms")
-    assert (taken.ok, taken.changes, taken.later) == (True, (), ("deadtime: 900ms, until then 600ms",))
+    assert (taken.ok, taken.changes, taken.later) == (True, (), ("deadtime: 900ms (currently 600ms)",))
     assert first.in_view_with("node1", "node2")
     wait_for("the log tells", lambda: "config.refused" in first.log())
 

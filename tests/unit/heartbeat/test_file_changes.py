@@ -77,7 +77,7 @@ def test_adding_and_removing_keys_preserves_comments() -> None:
     assert sealing == added.replace(b"auth 1", b"auth 2")
     left = without_others(sealing, keys(sealing), 2)
     assert left == b"# ours\nauth 2 # the first\n2 aes256-gcm " + secret + b"\n# end"
-    assert compare_keys(keys(data), keys(left)) == ("key 1: removed", "key 2: added", "auth: 2, before 1")
+    assert compare_keys(keys(data), keys(left)) == ("key 1: removed", "key 2: added", "auth: 2 (was 1)")
 
 
 def test_key_is_encrypted_for_one_node() -> None:
@@ -134,11 +134,11 @@ def test_reload_applies_nodes_links_and_pings_and_lists_other_changes() -> None:
         "ping removed: 10.0.0.254",
     )
     assert compared.later == (
-        "warntime: 4500ms, until then 15000ms",
-        "deadtime: 9000ms, until then 30000ms",
-        "initdead: 18000ms, until then 60000ms",
-        "rtprio: 3, until then none",
-        "stop-grace: 2000ms, until then 0ms",
+        "warntime: 4500ms (currently 15000ms)",
+        "deadtime: 9000ms (currently 30000ms)",
+        "initdead: 18000ms (currently 60000ms)",
+        "rtprio: 3 (currently none)",
+        "stop-grace: 2000ms (currently 0ms)",
     )
     assert (compared.config.nodes, compared.config.links) == (file.nodes, file.links)
     assert compared.config.deadtime == running.deadtime

@@ -283,7 +283,7 @@ MALFORMED = [
     ("rtprio 100", "ha.cf:4:8: error: rtprio: invalid value: '100'; expected a whole number from 1 to 99"),
     ("streamport -5", "ha.cf:4:12: error: streamport: invalid value: '-5'; expected a whole number"),
     ("stop-grace x", "ha.cf:4:12: error: stop-grace: invalid value: 'x'; expected seconds"),
-    ("stonith_host * fence_x a=\x7fb", "ha.cf:4: error: invalid characters; expected printable characters in UTF-8"),
+    ("stonith_host * fence_x a=\x7fb", "ha.cf:4: error: the line contains an invalid character; expected printable characters in UTF-8"),
     ("keepalive 2\0", "ha.cf:4: error: the line contains a NUL byte; expected text"),
 ]  # fmt: skip
 
@@ -334,7 +334,7 @@ def test_a_comment_may_begin_in_the_middle_of_a_word_as_in_the_classic_program(t
     assert messages(text)[0] == (
         "/etc/ha.d/ha.cf:4: warning: deadtime: '#' in the middle of a word begins a comment; "
         "the rest of the line is ignored; "
-        "expected a blank before #"
+        "expected a space before #"
     )
 
 
@@ -348,7 +348,7 @@ def test_a_comment_may_be_in_any_encoding_and_a_value_may_not() -> None:
     assert comment.problems == ()
     value = parse_ha_cf(f"{MINIMUM}stonith_host * fence_x name=gr\u00fcn\n".encode("latin-1"), PATH, "node1")
     assert [render(problem) for problem in value.problems] == [
-        "/etc/ha.d/ha.cf:4: error: invalid characters; expected printable characters in UTF-8"
+        "/etc/ha.d/ha.cf:4: error: the line contains an invalid character; expected printable characters in UTF-8"
     ]
 
 

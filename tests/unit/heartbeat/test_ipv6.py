@@ -60,7 +60,7 @@ def test_ipv6_link_is_parsed(line: str, link: Ucast | Mcast) -> None:
     [
         ("ucast eth0 fe80::2%eth1", "an address on eth0, the interface of this line: fe80::2"),
         ("ucast eth0 fd00::2%eth0", "fd00::2: only a link-local address"),
-        ("ucast eth0 fe80::2%", "behind % the name of a network interface"),
+        ("ucast eth0 fe80::2%", "'%' followed by the name of a network interface"),
         ("ucast eth0 ff02::1", "an IPv6 unicast address"),
         ("ucast eth0 ::", "an IPv6 unicast address"),
         ("ucast eth0 ::ffff:10.0.0.2", "the plain IPv4 address 10.0.0.2"),

@@ -50,7 +50,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
         place = base_daemon.LocalNode("n1", directories, None, is_machine=False)
         daemon = HeartbeatDaemon(place, files.config, files.keys, DurableState(), log)
         layer = SimpleNamespace(view=SimpleNamespace(names=members), quorum=SimpleNamespace(quorate=True))
-        vars(daemon).update(_layer=layer, _take=lambda ready, _: applied.append(ready.discard()))
+        vars(daemon).update(_layer=layer, _apply_config=lambda ready, _: applied.append(ready.discard()))
         write_files(path, new, more)
         return await daemon.reload(TakeFiles(force=force))
 

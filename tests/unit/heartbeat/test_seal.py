@@ -80,7 +80,7 @@ def test_datagrams_may_overtake_each_other_within_the_window() -> None:
     order = datagrams[2:]
     random.Random(1).shuffle(order)
     assert all(not opener.open(data, "eth0").repeated for data in order)
-    with pytest.raises(DatagramRefused, match="too late"):
+    with pytest.raises(DatagramRefused, match="duplicate or outdated packet"):
         opener.open(datagrams[0], "eth0")
 
 

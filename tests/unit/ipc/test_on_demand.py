@@ -16,7 +16,7 @@ USERS = [
     for name in CODE
     if name != "tests"
     for path in (ROOT / name).rglob("*.py")
-    if path.name != "on_demand.py" and "= on_demand(" in path.read_text()
+    if path.name != "lazy_import.py" and "= on_demand(" in path.read_text()
 ]
 
 

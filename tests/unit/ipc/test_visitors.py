@@ -21,7 +21,7 @@ class Visit:
         self.peer = Credentials(uid * 10, uid, uid)
         self.frame_bytes = 0
 
-    def take_at_most(self, frame_bytes: int) -> None:
+    def set_frame_limit(self, frame_bytes: int) -> None:
         self.frame_bytes = frame_bytes
 
 

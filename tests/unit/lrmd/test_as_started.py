@@ -55,7 +55,7 @@ def test_the_log_names_the_agent_that_failed() -> None:
     node.order(operation("vip", "stop", agent=OTHER))
     node.end("vip", 1, errors="no such device")
     texts = [each.text for each in node.effects if isinstance(each, Note) and each.event == "operation.failed"]
-    assert texts == ["vip: stop failed (1); ocf:heartbeat:Dummy said: no such device"]
+    assert texts == ["vip: stop failed (exit code 1). Output of ocf:heartbeat:Dummy: no such device"]
 
 
 def test_orphan_is_stopped_as_its_original_instance() -> None:

@@ -51,7 +51,7 @@ class FakeConnection:
     def send(self, payload: bytes) -> None:
         self.heard.append(decode_from_executor(payload))
 
-    def take_at_most(self, frame_bytes: int) -> None: ...
+    def set_frame_limit(self, frame_bytes: int) -> None: ...
 
     def close(self) -> None:
         self.is_closed = True
@@ -117,7 +117,7 @@ def test_impostor_is_rejected_and_the_controller_stays_connected(tmp_path: Path,
     assert executor.happened == ["connected", "Hello", "gone"]
     assert not controller.is_closed
     assert [answer.request for answer in liar.heard if isinstance(answer, Refused)] == [0, 7, 8, 9]
-    assert "only root and the daemons' user may be it" in cast(Refused, liar.heard[0]).reason
+    assert "only root and the daemons' user may act as controller" in cast(Refused, liar.heard[0]).reason
     assert [note.fields for note in executor.notes] == [{"pid": 4711, "uid": 1001}]
 
 

@@ -72,7 +72,7 @@ def test_output_of_a_failed_agent_is_logged() -> None:
     node.order(operation("vip", "monitor"))
     node.end("vip", 7, errors="INFO: it does not run\n")
     assert [effect.text for effect in node.effects if isinstance(effect, Note)] == [
-        "vip: start failed (6); ocf:heartbeat:Dummy said: INFO: starting | ERROR: no such device"
+        "vip: start failed (exit code 6). Output of ocf:heartbeat:Dummy: INFO: starting | ERROR: no such device"
     ]
 
 

@@ -85,7 +85,7 @@ def test_flooding_node_is_throttled_and_invalid_data_closes_the_connection(tmp_p
                     there.send(message)
                 assert [await heard.get() for _ in range(300)] == [Here()] * 300
                 assert asyncio.get_running_loop().time() - began > 190 / remote_node_stream.EACH_SECOND
-                assert "not understood" in await heard.get()
+                assert "invalid message" in await heard.get()
 
     run(scene())
 
@@ -95,7 +95,7 @@ def test_invalid_ca_does_not_replace_the_current_ca(tmp_path):
     file = tmp_path / DIRECTORY / "ca.pem"
     before = file.read_bytes()
     for text in ("", "words", "ü", before.decode()[:-100], before.decode() * 1000):
-        with pytest.raises(ValueError, match=r"no certificate|more than"):
+        with pytest.raises(ValueError, match=r"not a certificate|more than"):
             change_trust(tmp_path, Trust(text, alone=True))
     assert file.read_bytes() == before
 

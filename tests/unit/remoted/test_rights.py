@@ -261,5 +261,7 @@ def test_valid_executor_reports_are_accepted():
     ],
 )
 def test_invalid_executor_report_closes_the_connection(changes):
-    with pytest.raises(ValueError, match=r"none of|too|no connection"):
+    with pytest.raises(
+        ValueError, match=r"invalid (resource|parameter)|too long|out of range|cannot hold a connection"
+    ):
         decode_from_machine(msgspec.msgpack.encode(said(**changes)))

@@ -97,7 +97,7 @@ def test_a_device_that_never_answers_is_given_up_with_the_reason() -> None:
     for _ in range(3):
         bench.answer(1, errors="Unable to connect")
     (done,) = bench.done()
-    assert "asked by virt: Unable to connect" in done.reason
+    assert "querying virt failed: Unable to connect" in done.reason
 
 
 def test_successful_list_without_the_node_is_trusted() -> None:

@@ -107,7 +107,7 @@ def test_returning_node_is_not_considered_self_fenced() -> None:
     made.ask("reboot")
     together = OwnResetsKnown((WatchdogPromise("n2", 7, WATCHDOG_MS, None),))
     made.give(FencerMembers(("n1", "n2"), LIVES), together)
-    assert [(done.ok, done.reason) for done in made.done()] == [(False, "it is back")]
+    assert [(done.ok, done.reason) for done in made.done()] == [(False, "it has rejoined the cluster")]
 
 
 def test_a_node_that_restarts_before_the_watchdog_timeout_is_reported_as_restarted() -> None:

@@ -78,7 +78,7 @@ def test_invalid_pattern_blocks_single_device_fencing_with_a_reason() -> None:
     bench = Bench()
     bench.give(FencerMembers(("n1",)))
     bench.give(DevicesChanged((static("a"), static("b")), (broken,)))
-    reason = r"target-pattern 'n\[2' of fencing level 1 \(a,b\) can't be read.*is not closed"
+    reason = r"target-pattern 'n\[2' of fencing level 1 \(a,b\) is invalid.*is not closed"
     assert [note.level for note in bench.out if isinstance(note, Note) and re.search(reason, note.text)] == ["error"]
     bench.give(AgentRan(bench.run().run, 0, METADATA, "", WALL))
     bench.ask("off")

@@ -30,7 +30,7 @@ def test_runtime_timeouts_are_used_and_the_name_defaults_to_the_host_name():
         ({"nodelist.node.0.name": "c"}, "Corosync identifies this node as c; expected 'name: a'"),
         ({"nodelist.node.0.nodeid": 8}, "not in the running Corosync's nodelist"),
         ({"nodelist.node.1.name": "A"}, "two nodes have the name a"),
-        ({"nodelist.node.1.name": "b c"}, "the node 3 has the name 'b c'"),
+        ({"nodelist.node.1.name": "b c"}, "node 3 has the invalid name 'b c'"),
         ({"nodelist.node.1.ring0_addr": "fd00::2"}, "the node 3 has no name"),
         ({"nodelist.node.1.nodeid": None}, "the node b.example.com has no nodeid"),
     ],
