@@ -32,7 +32,7 @@ def test_shadow_cib_is_simulated_with_the_clusters_measured_durations(make_clust
     plan = "cib new plan\nresource start slow\nconfigure set slow.start.timeout 1s\n"
     node.run(["crm", "-F"], stdin=plan)
     told = node.run(["crm", "-c", "plan", "cluster", "drill", "--seed", "0"], check=False, timeout=90)
-    assert "the start of slow times out always" in told.stdout
+    assert "the start of slow times out every time" in told.stdout
     assert told.returncode == 1
     assert node.run(["cibadmin", "--query"]).stdout == before
     assert not cluster.lab.fencings
