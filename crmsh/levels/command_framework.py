@@ -24,6 +24,7 @@ from manage.language.secret_values import PATTERNS
 from manage.language.word_splitting import Word
 
 if TYPE_CHECKING:
+    from crmsh.invocation.json_output import JsonOutput
     from crmsh.shell import external_programs
     from crmsh.shell.dry_run_backend import DryRunBackend
     from manage.configuration import working_copy
@@ -145,6 +146,8 @@ class ShellSession(Struct, eq=False):
     """-R: echo each input line before its output."""
     display: str = ""
     """The output style: plain, color, color-always or uppercase. Empty selects colour on a terminal."""
+    json: JsonOutput | None = None
+    """--json: collects the command's document. `out_stream` is then standard error."""
     interactive: bool = False
     out_stream: TextIO = field(default_factory=lambda: sys.stdout)
     err_stream: TextIO = field(default_factory=lambda: sys.stderr)
@@ -208,10 +211,17 @@ class ShellSession(Struct, eq=False):
 
     # --- output: results go to standard output, messages to standard error
 
+    def report(self, document: Struct, text: str = "") -> None:
+        """Report a command's result: as `document` with --json, otherwise as `text`."""
+        if self.json:
+            self.json.add(document)
+        else:
+            self.out(text)
+
     def out(self, text: str) -> None:
         """Print a command's result, ending with a newline. Long output on a terminal goes through the pager."""
         text = text if text.endswith("\n") or not text else text + "\n"
-        if text.count("\n") >= _LONG_LINES and self.out_stream.isatty():
+        if text.count("\n") >= _LONG_LINES and not self.json and self.out_stream.isatty():
             self.out_stream.flush()
             if external_programs.page(text, self.preference("pager")):
                 return
@@ -223,10 +233,14 @@ class ShellSession(Struct, eq=False):
             text = fitted(text)
         self.out(text)
 
-    def print_message(self, level: str, text: str) -> None:
+    def print_message(self, level: str, text: str, details: tuple[str, ...] | list[str] = ()) -> None:
         """Print a message with its level. In a script, errors and warnings include the line number."""
         number = self.line_number if level in ("ERROR", "WARNING") else 0
         write_message(self.err_stream, level, text, number, self.display)
+        for line in details:
+            self.err_stream.write(f"{line}\n")
+        if self.json:
+            self.json.add_message(level, text, list(details))
 
     def info(self, text: str) -> None:
         """Print an INFO message."""
@@ -240,14 +254,12 @@ class ShellSession(Struct, eq=False):
     def error(self, text: str, details: tuple[str, ...] | list[str] = ()) -> None:
         """Print an ERROR message and mark the session as failed."""
         self.failed = True
-        self.print_message("ERROR", text)
-        for line in details:
-            self.err_stream.write(f"{line}\n")
+        self.print_message("ERROR", text, details)
 
     @property
     def colours(self) -> bool:
         """Whether standard output is coloured."""
-        return has_colours(self.out_stream, self.display)
+        return not self.json and has_colours(self.out_stream, self.display)
 
     @property
     def style(self) -> quoting_and_highlighting.Style:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from contextlib import suppress
+from contextlib import redirect_stdout, suppress
 from typing import TYPE_CHECKING
 
 from crmsh.invocation.cib_selection import open_backend
@@ -27,8 +27,10 @@ from manage.language.parser_table_cache import keep_tables_in
 from manage.language.word_splitting import quote
 
 if TYPE_CHECKING:
+    from crmsh.invocation import json_output
     from crmsh.shell import completion, editor_temp_files, interactive
 else:
+    json_output = on_demand("crmsh.invocation.json_output")
     completion = on_demand("crmsh.shell.completion")
     interactive = on_demand("crmsh.shell.interactive")
     editor_temp_files = on_demand("crmsh.shell.editor_temp_files")
@@ -41,6 +43,7 @@ OPTIONS = (
     Option("no", ("-n", "--no"), "answer no to every question"),
     Option("yes", ("-y", "--yes"), "answer yes to every question, but keep the safety checks"),
     Option("dry-run", ("--dry-run",), "show the changes and their effects without making them"),
+    Option("json", ("--json",), "print the result of one command, or its error, as a JSON object"),
     Option("quiet", ("--ignore-warnings",), "do not print warnings"),
     Option("wait", ("-w", "--wait"), "wait until the cluster is idle after each change"),
     Option("history", ("-H", "--history"), "use a report or saved session for 'history'", REQUIRED, "FILE"),
@@ -62,6 +65,7 @@ CRMSH_VERSION = "5.0.0"
 _NON_SWITCHING_COMMANDS = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
 """Commands of the `cib` level that never switch to another CIB."""
 DISPLAYS = ("plain", "color", "color-always", "uppercase")
+_ONE_COMMAND = "--json needs one complete command on the command line, such as 'crm --json resource status'"
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -71,8 +75,7 @@ def main(argv: list[str] | None = None) -> int:
     try:
         given = parse(OPTIONS, own)
     except UsageError as error:
-        sys.stderr.write(f"crm: {error}\n")
-        return 2
+        return _usage_error(error, as_json="--json" in own)
     if given.has("help"):
         sys.stdout.write(
             help_text("crm", "the cluster management shell", OPTIONS, "[options] [level] [command] [arguments]")
@@ -83,14 +86,39 @@ def main(argv: list[str] | None = None) -> int:
         sys.stdout.write(f"crm {CRMSH_VERSION} (Pacekeeper {VERSION})\n")
         return 0
     try:
+        if given.has("json") and (given.has("file") or not words):
+            raise UsageError(_ONE_COMMAND)
         session = _open_session(given)
     except UsageError as error:
-        sys.stderr.write(f"crm: {error}\n")
-        return 2
+        return _usage_error(error, as_json=given.has("json"))
     if given.has("compgen"):
         found = completion.complete_line(session, _line_to_complete(given.get("compgen"), words))
         sys.stdout.write("".join(f"{candidate.text}\n" for candidate in found))
         return 0
+    if session.json is None:
+        return _run_and_clean_up(session, given, words)
+    with redirect_stdout(sys.stderr):
+        code = _run_and_clean_up(session, given, words)
+    try:
+        sys.stdout.write(session.json.text(ok=code == 0, failed=code != 0))
+        sys.stdout.flush()
+    except BrokenPipeError:
+        return _broken_pipe()
+    return code
+
+
+def _usage_error(error: UsageError, *, as_json: bool) -> int:
+    """Report an invalid command line, and return the exit code."""
+    sys.stderr.write(f"crm: {error}\n")
+    if as_json:
+        output = json_output.JsonOutput()
+        output.add_message("error", str(error), [])
+        sys.stdout.write(output.text(ok=False, failed=True))
+    return 2
+
+
+def _run_and_clean_up(session: ShellSession, given: Parsed, words: list[str]) -> int:
+    """Run the session, remove its temporary files, and return the exit code."""
     try:
         with exit_on_signal():
             return _run(session, given, words)
@@ -169,6 +197,8 @@ def _open_session(given: Parsed) -> ShellSession:
         echo=given.has("regression"),
         display=display or preferences.get("output", ""),
         preferences=preferences,
+        json=json_output.JsonOutput() if given.has("json") else None,
+        out_stream=sys.stderr if given.has("json") else sys.stdout,
         path=[ROOT],
         history_source=given.get("history"),
     )
@@ -195,7 +225,11 @@ def _run_start_file(session: ShellSession) -> bool:
         if why := distrusted(path):
             session.warning(why)
             return True
-        _run_file(session, path, [])
+        output, session.json = session.json, None  # the file's commands must not add to the command's document
+        try:
+            _run_file(session, path, [])
+        finally:
+            session.json = output
         session.failed, session.line_number = False, 0
     return not session.lacks_shadow
 
@@ -222,6 +256,9 @@ def _run_words(session: ShellSession, words: list[str]) -> int:
     try:
         succeeded = run_line(session, _line_of(session, words))
         if succeeded and len(session.path) > depth:
+            if session.json:
+                session.error(_ONE_COMMAND)
+                return 2
             session.is_single = False
             return _run_prompt(session) if sys.stdin.isatty() else _run_file(session, "-", [])
         leave_all(session)
