@@ -191,7 +191,7 @@ def test_the_selinux_module_loads_and_defines_the_file_contexts() -> None:
     with machines(1) as site:
         prepare(site, "selinux-policy-default", "policycoreutils", "selinux-utils")
         package = site.bring(debian_package.as_rpm())
-        assert "policy has not taken" in site.do(f"rpm --install {package} 2>&1")
+        assert "cannot load the SELinux module" in site.do(f"rpm --install {package} 2>&1")
         site.do("pacekeeper crm_mon --version")
 
         declared = "".join(f"(type {name})(roletype object_r {name})" for name in TYPES)

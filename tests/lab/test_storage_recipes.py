@@ -41,7 +41,7 @@ def test_the_drbd_constraints_and_the_ipvs_group_are_valid(tmp_path: Path) -> No
     cib, examples = tmp_path / "cib.xml", tmp_path / "examples.crm"
     cib.write_text(TWO_NODES)
     examples.write_text(
-        "primitive site ocf:pacekeeper:Dummy\nprimitive drbd-data-fs ocf:pacekeeper:Dummy\n"
+        "primitive drbd-data-fs ocf:pacekeeper:Dummy\n"
         + block("drbd.md", "add two constraints").text
         + block("load-balancers.md", "## IPVS").text
     )
