@@ -91,6 +91,14 @@ def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
             replicates(first)
             rows.go_on_and_are_all_there()
 
+            original = first
+            assert "  in sync" in site.ask(f"crm cluster drill {original}")
+            site.do(block("databases.md", "## Planned switchover").replacing({"node1": original}))
+            first = promoted(site, "dbs", but_on=original)
+            rows.go_on_and_are_all_there()
+            site.do(block("databases.md", "bring the node back online").replacing({"node1": original}))
+            copy_anew(original)
+
             site.power_cut(first)
             second = promoted(site, "dbs", but_on=first)
             rows.go_on_and_are_all_there()
