@@ -67,7 +67,7 @@ def test_a_fence_agent_that_this_node_does_not_have_is_warned_about(
     node.put("haresources", HARESOURCES)
     path = node.put("ha.cf", f"{HA_CF}stonith_host node1 fence_nosuch ip=10.0.0.9\n")
     assert node.heartbeat("check") == command.OK
-    text = "there is no fence agent 'fence_nosuch' on this node; it can't fence with this device"
+    text = "fence agent 'fence_nosuch' is not installed, so this node cannot use the device"
     assert capsys.readouterr().err == f"{path}:4: warning: {text}\n"
 
 
@@ -76,7 +76,7 @@ def test_devices_without_haresources_are_not_forgotten_silently(
 ) -> None:
     path = node.put("ha.cf", f"{HA_CF}stonith_host * fence_nosuch ip=10.0.0.9\n")
     assert node.heartbeat("check") == command.OK
-    assert f"{path}:4: warning: stonith_host: devices are imported together with haresources" in capsys.readouterr().err
+    assert f"{path}:4: warning: stonith_host: this device will not be imported" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -116,8 +116,8 @@ def test_a_script_that_this_node_does_not_have_is_warned_about(
     path = node.put("haresources", "node1 10.0.0.1/24/lo nosuchd\n")
     assert node.heartbeat("check") == command.OK
     assert capsys.readouterr().err == (
-        f"{path}:1: warning: there is no script 'nosuchd' in resource.d or init.d of this node; "
-        "it can't be started here\n"
+        f"{path}:1: warning: script 'nosuchd' was not found in resource.d or init.d, "
+        "so it cannot be started on this node\n"
     )
 
 

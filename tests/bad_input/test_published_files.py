@@ -44,7 +44,8 @@ def test_the_joined_log_of_a_report_makes_no_node_of_it(tmp_path, kind, above):
 
 
 @pytest.mark.parametrize(
-    ("data", "why"), [(bz2.compress(b"report" * 99)[:30], "cut short"), (b"\x28\xb5\x2f\xfd....", "packed by zstd")]
+    ("data", "why"),
+    [(bz2.compress(b"report" * 99)[:30], "truncated"), (b"\x28\xb5\x2f\xfd....", "compressed with zstd")],
 )
 def test_a_report_that_cannot_be_unpacked_is_told_with_the_cause(tmp_path, data, why):
     (tmp_path / "report").write_bytes(data)
@@ -67,21 +68,21 @@ def test_the_usual_name_of_a_set_may_lack_its_colon(start):
     ("line", "why"),
     [
         ("property maintenace-mode stonith-enabled=true", "expected NAME=VALUE"),
-        ("crm(live)configure# commit", "this is a prompt"),
-        ("crm(live/n1)# status", "this is a prompt"),
-        ("[root@n1 ~]# crm status", "this is a prompt"),
-        ("root@n1:~# crm status", "this is a prompt"),
-        ("> params ip=192.0.2.1", "this is a prompt"),
-        ("; the address", "a remark begins with #"),
-        ("//the address", "a remark begins with #"),
-        ("primitive a Dummy // the address", "a remark begins with #"),
-        ("crm configure primitive a Dummy", "this line is for a shell"),
-        ("location l a \u2212inf: n1", "is no minus sign"),
-        ("colocation c \u2013100: a b", "is no minus sign"),
+        ("crm(live)configure# commit", "this looks like a copied prompt"),
+        ("crm(live/n1)# status", "this looks like a copied prompt"),
+        ("[root@n1 ~]# crm status", "this looks like a copied prompt"),
+        ("root@n1:~# crm status", "this looks like a copied prompt"),
+        ("> params ip=192.0.2.1", "this looks like a copied prompt"),
+        ("; the address", "a comment must start with #"),
+        ("//the address", "a comment must start with #"),
+        ("primitive a Dummy // the address", "a comment must start with #"),
+        ("crm configure primitive a Dummy", "remove 'crm configure' from the start"),
+        ("location l a \u2212inf: n1", "replace the typographic dash"),
+        ("colocation c \u2013100: a b", "replace the typographic dash"),
         ("primitive s lsb:heartbeat:worker", "expected lsb:worker"),
         ("primitive s systemd:heartbeat:worker", "expected systemd:worker"),
         ("primitive s stonith:heartbeat:external/ssh", "expected stonith:external/ssh"),
-        ("primitive s stonith:ssh params hostlist=\u201cn1 n2\u201d", "\u201c is no quotation mark"),
+        ("primitive s stonith:ssh params hostlist=\u201cn1 n2\u201d", "\u201c is not a valid quotation mark"),
     ],
 )
 def test_a_line_is_refused_with_its_cause(line, why):
@@ -105,7 +106,7 @@ def test_a_unit_may_have_colons():
 )
 def test_false_quotes_in_a_value_are_told(line):
     (told,) = warnings_for_object(parse_line(line))
-    assert "where a quotation mark is meant" in told
+    assert "to quote a value, use" in told
 
 
 def test_an_apostrophe_in_a_text_is_no_false_quote():
@@ -135,7 +136,7 @@ def test_empty_parts_of_an_address_are_passed_over(spec, prefix):
 
 def test_a_withdrawn_version_names_the_one_to_write():
     (report,) = validate_root(parse(b'<cib validate-with="pacemaker-1.1"/>'))
-    assert "write pacemaker-1.2 in its place" in report.text
+    assert "Replace it with pacemaker-1.2" in report.text
 
 
 def test_a_value_beyond_the_limit_is_told_as_that():

@@ -65,7 +65,7 @@ def shell(data, scratch):
 def _options():
     yield from seed("tools/lines").splitlines()
     for name in TOOLS:
-        module = import_module(f"crmsh.tools.{'simulation_arguments' if name == 'crm_simulate' else name}")
+        module = import_module(f"crmsh.tools.{'crm_simulate_arguments' if name == 'crm_simulate' else name}")
         for option in getattr(module, "TOOL", SimpleNamespace(options=())).options:
             yield f"{name} {option.names[-1]}{' a' * bool(option.metavar)}".encode()
 

@@ -88,7 +88,7 @@ class _Client:
         from ipc.access.peer_credentials import Credentials
 
         self.who, self.peer, self._frames = who, Credentials(1, 1000, 1000), [data, data]
-        self.send = self.take_at_most = self.close = lambda *_: None
+        self.send = self.set_frame_limit = self.close = lambda *_: None
 
     async def receive(self):
         return self._frames.pop() if self._frames else None
@@ -113,7 +113,7 @@ def local_sockets(data, scratch):
         return lambda: None
 
     async def ask():
-        node = SimpleNamespace(give=_never, take_files=_never, status=dict, note=lambda note: None)
+        node = SimpleNamespace(queue_event=_never, apply_files=_never, status=dict, note=lambda note: None)
         await ControlSocket(node).serve(_Client(data, ClientCategory.MEMBER))
         finder = AgentFinder(NodeDirectories.from_environment(), scratch, {})
         questions = ToolQueries(finder, begin, lambda run: None, may_change_user=True)

@@ -50,7 +50,7 @@ def test_every_resource_is_explained_on_every_node(path: Path) -> None:
         for node in (None, *(node.name for node in cluster.nodes)):
             explanation = explain(cluster, resource.id, node)
             lines = text_lines(explanation)
-            assert "because" in lines[0] or "is placed so" in lines[0], lines[0]
+            assert "because" in lines[0] or "is placed on" in lines[0], lines[0]
             assert not any("None" in line or "{" in line for line in lines)
 
 

@@ -110,7 +110,7 @@ def test_what_is_denied_inside_of_what_may_be_read_is_left_out() -> None:
 
 
 def test_who_is_in_no_list_may_read_nothing_and_change_nothing() -> None:
-    with pytest.raises(AccessDeniedError, match="user stranger read"):
+    with pytest.raises(AccessDeniedError, match="do not allow user stranger to read"):
         readable("stranger")
     # An id that is not there is refused in the same way as one that is.
     for pair in ("db-role", "nosuch"):
@@ -160,8 +160,8 @@ REFUSED = [
         Request("replace", "resources", xml=b'<resources><primitive id="db" class="lsb" type="db"/></resources>'),
         "remove <meta_attributes id='db-meta'>",
     ),
-    ("chief", Request("erase"), "remove what may not be read either"),
-    ("chief", Request("upgrade"), "change what may not be read either"),
+    ("chief", Request("erase"), "remove hidden parts of the CIB"),
+    ("chief", Request("upgrade"), "change hidden parts of the CIB"),
     ("blind", Request("delete", xpath="//primitive[@id='web']"), "change anything in the CIB"),
     # An element that says nothing is a change as well, and so is a comment.
     ("operator", section('<primitive id="new"/>', "create"), "create <primitive id='new'>"),
@@ -346,7 +346,7 @@ def test_what_is_denied_can_be_neither_named_nor_cleaned_up(name: str) -> None:
     new = f'<rsc_location id="new" rsc="{name}" node="n1" score="1"/>'
     with pytest.raises(SchemaError) as caught:
         apply_requests(cib, [Request("create", "constraints", xml=new.encode())], subject=Subject("ann"))
-    assert f"attribute 'rsc' names '{name}', but nothing has that id" in caught.value.details[0]
+    assert f"attribute 'rsc' refers to '{name}', which does not exist" in caught.value.details[0]
     assert not may_change_status(cib, Subject("ann"), "n1", name)
     assert not may_change_status(cib, Subject("ann"), "n1"), "what is denied is among all of it"
     assert may_change_status(cib, Subject("ann"), "n1", "web")
@@ -428,7 +428,7 @@ def test_who_may_write_one_option_may_write_no_other() -> None:
 def test_nobody_gives_himself_more_rights_who_may_not_write_the_lists(allowed: str, section_: str, xml: str) -> None:
     cib = with_option(allowed)
     before = cib.to_bytes()
-    with pytest.raises(AccessDeniedError, match="more rights"):
+    with pytest.raises(AccessDeniedError, match="widen their own permissions"):
         apply_requests(cib, [Request("modify", section_, xml=xml.encode())], subject=Subject("operator"))
     assert cib.to_bytes() == before
     allowed_to = with_option("//acls | //crm_config | //primitive")
@@ -454,5 +454,5 @@ def test_an_error_names_nothing_that_may_not_be_read() -> None:
         with pytest.raises(SchemaError) as caught:
             apply_requests(cib, [request], subject=Subject("ann"), validator=validate)
         told.append(caught.value.details)
-    assert told[0] == ("the id 'dark' is taken",)
+    assert told[0] == ("the id 'dark' is already in use",)
     assert told[1][0].startswith("primitive 'p': attribute 'colour' is not allowed here")

@@ -425,7 +425,7 @@ def test_what_is_wrong_is_told_as_the_access_lists_allow(large: bool, tries: boo
     taken = Request("create", "resources", xml=b'<group id="hidden"><primitive id="p" class="lsb" type="x"/></group>')
     cluster.give("n1", ClientWrite(99, (taken,), user="guest"))
     cluster.run()
-    assert cluster.answer("n1", 99).details == ("the id 'hidden' is taken",)
+    assert cluster.answer("n1", 99).details == ("the id 'hidden' is already in use",)
 
 
 def test_what_became_of_the_cluster_while_a_large_request_was_tried_out_holds() -> None:

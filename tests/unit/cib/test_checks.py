@@ -45,19 +45,19 @@ def test_a_fencing_device_or_the_option_satisfies() -> None:
         ("cluster-recheck-interval", "often", "has the value 'often', expected a duration"),
         ("no-quorum-policy", "panic", "expected stop, freeze, ignore, demote, fence"),
         ("stonith-action", "explode", "expected reboot or off"),
-        ("no-quorum-policy", "suicide", "needs fencing, which is disabled"),
+        ("no-quorum-policy", "suicide", "is treated as stop because fencing is disabled"),
         ("batch-limit", "abc", "expected a whole number"),
         ("load-threshold", "much", "expected a percentage"),
         ("node-health-red", "bad", "expected a score"),
         ("placement-strategy", "weird", "expected default, utilization, minimal or balanced"),
         ("priority-fencing-delay", "soon", "expected a duration"),
-        ("nosuch", "1", "warning: line 3: nvpair 'x': the cluster has no option 'nosuch'"),
+        ("nosuch", "1", "warning: line 3: nvpair 'x': unknown cluster option 'nosuch'"),
         ("remove-after-stop", "true", "warning: line 3: nvpair 'x': option remove-after-stop is deprecated"),
         ("batch-limitt", "1", "did you mean 'batch-limit'?"),
         (
             "fencing-enabled",
             "true",
-            "option stonith-enabled=false counts for nothing: fencing-enabled, its",
+            "option stonith-enabled=false is ignored because it is also set under its current name, fencing-enabled",
         ),
     ],
 )
@@ -70,15 +70,16 @@ def test_a_wrong_option_is_told(name: str, value: str, message: str) -> None:
     [
         (
             '<op id="m1" name="monitor" interval="10s"/><op id="m2" name="monitor" interval="10000ms"/>',
-            "error: line 5: op 'm2': 'm1' is also a monitor every 10000 ms",
+            "error: line 5: op 'm2': this operation is ignored because "
+            "'m1' is also a monitor with an interval of 10000 ms",
         ),
-        ('<op id="s" name="start" interval="10s"/>', "start cannot be repeated, expected interval 0"),
+        ('<op id="s" name="start" interval="10s"/>', "start cannot be a recurring operation. Set its interval to 0"),
         ('<op id="m" name="monitor" interval="soon"/>', "interval 'soon' is not a duration"),
         (
             '<op id="m" name="monitor" interval="1" timeout="1d"/>',
             "warning: line 5: op 'm': timeout '1d' is not a duration",
         ),
-        ('<op id="s" name="stop" interval="0" on-fail="restart"/>', "on-fail=restart is not possible for stop"),
+        ('<op id="s" name="stop" interval="0" on-fail="restart"/>', "on-fail=restart is not allowed for a stop"),
     ],
 )
 def test_a_wrong_operation_is_told(text: str, message: str) -> None:
@@ -103,7 +104,7 @@ def test_a_wrong_meta_attribute_is_told(name: str, value: str, message: str) -> 
     [
         ('<rsc_location id="l" rsc="o" node="n1" score="1"/>', "error: line 6: rsc_location 'l': there is no resource"),
         ('<rsc_order id="l" first="a" then="l"/>', "there is no resource, template or tag 'l'"),
-        ('<rsc_location id="l" rsc-pattern="a(" node="n1" score="1"/>', "is no regular expression"),
+        ('<rsc_location id="l" rsc-pattern="a(" node="n1" score="1"/>', "is not a valid regular expression"),
         (
             '<rsc_location id="l" rsc="a" node="n9" score="1"/>',
             "warning: line 6: rsc_location 'l': there is no node 'n9'",
@@ -111,7 +112,7 @@ def test_a_wrong_meta_attribute_is_told(name: str, value: str, message: str) -> 
         (
             '<rsc_location id="l" rsc="a"><rule id="r"><expression id="e" attribute="x" operation="defined"/></rule>'
             "</rsc_location>",
-            "a rule of a location needs a score",
+            "a location rule requires a score",
         ),
     ],
 )
@@ -143,7 +144,7 @@ def test_what_azures_agents_keep_among_the_options_is_no_slip(name: str) -> None
     pair = f'<nvpair id="a" name="{name}" value="n1"/></cluster_property_set>'
     config = NO_FENCING.replace("</cluster_property_set>", pair)
     assert check(cib(config=config)) == ()
-    assert "has no option" in first(check(cib(config=config.replace(name, f"x{name}"))))
+    assert "unknown cluster option" in first(check(cib(config=config.replace(name, f"x{name}"))))
 
 
 PAIR = f'<primitive id="a" {DUMMY}/><primitive id="b" {DUMMY}/>'
@@ -152,36 +153,39 @@ PAIR = f'<primitive id="a" {DUMMY}/><primitive id="b" {DUMMY}/>'
 @pytest.mark.parametrize(
     ("constraints", "message"),
     [
-        ('<rsc_order id="o" first="a" then="a"/>', "it relates 'a' to itself, which does nothing"),
+        ('<rsc_order id="o" first="a" then="a"/>', "no effect because it relates 'a' to itself"),
         ('<rsc_colocation id="c" rsc="a" with-rsc="a" score="5"/>', "it relates 'a' to itself"),
         (
             '<rsc_order id="o"><resource_set id="s"><resource_ref id="a"/><resource_ref id="a"/></resource_set>'
             "</rsc_order>",
-            "its set 's' names 'a' more than once",
+            "resource set 's' lists 'a' more than once",
         ),
         (
             '<rsc_colocation id="c" score="5"><resource_set id="s"><resource_ref id="a"/></resource_set>'
             "</rsc_colocation>",
-            "it names 'a' only, which does nothing",
+            "no effect because it lists only 'a'",
         ),
         (
             '<rsc_order id="o1" first="a" then="b"/><rsc_order id="o2" first="b" then="a"/>',
-            "a, b wait for each other, so that none of them starts (o1, o2)",
+            "a, b wait for each other, so none of them can start (caused by o1, o2)",
         ),
         (
             '<rsc_order id="o1" first="a" then="b"/><rsc_order id="o2" first="b" then="a" kind="Optional"/>',
-            "a, b wait for each other, so that none of them starts (o1, o2)",
+            "a, b wait for each other, so none of them can start (caused by o1, o2)",
         ),
         (
             '<rsc_colocation id="c" rsc="a" with-rsc="b" with-rsc-role="Promoted" score="5"/>',
-            "with-rsc-role is Promoted, but 'b' is never promoted",
+            "with-rsc-role is Promoted, but 'b' is not part of a promotable clone",
         ),
         ('<rsc_order id="o" first="a" then="b" kind="Serialize" symmetrical="true"/>', "symmetrical=true is ignored"),
-        ('<rsc_order id="o" first="a" first-action="promote" then="b"/>', "first-action is promote, but 'a' is never"),
+        (
+            '<rsc_order id="o" first="a" first-action="promote" then="b"/>',
+            "first-action is promote, but 'a' is not part of a promotable clone",
+        ),
         (
             '<rsc_location id="l" rsc="a"><rule id="r" score="5"><date_expression id="e" operation="gt" start="soon"/>'
             "</rule></rsc_location>",
-            "start 'soon' is no date",
+            "start 'soon' is not a valid date",
         ),
     ],
 )
@@ -215,5 +219,5 @@ def test_a_tag_that_names_nothing_is_told() -> None:
     tags = '<tags><tag id="t"><obj_ref id="a"/><obj_ref id="gone"/></tag></tags>'
     reports = check(cib(resources=A, config=NO_FENCING, more=tags))
     assert [report.sentence() for report in reports] == [
-        f"line {reports[0].line}: tag 't': nothing has the id 'gone' that the tag names"
+        f"line {reports[0].line}: tag 't': the tag refers to 'gone', which does not exist"
     ]

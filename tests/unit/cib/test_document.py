@@ -22,7 +22,7 @@ VERSIONED = b'<cib admin_epoch="0" epoch="3" num_updates="1"><configuration/><st
         (b"", "the file:"),
         (b"<cib>", "the file:1:"),
         (b"<cib>\n<a></b></cib>", "the file:2:8: Opening and ending tag mismatch"),
-        (b"<notes/>", "the file:1:1: the outermost element is <notes>, expected <cib>"),
+        (b"<notes/>", "the file:1:1: the root element is <notes>, expected <cib>"),
         (b'<!DOCTYPE cib SYSTEM "http://example.com/x.dtd"><cib/>', "document type declaration"),
         (b'<!DOCTYPE cib [<!ENTITY a "b">]><cib x="&a;"/>', "document type declaration"),
         (b"<cib>" + b"<a>" * MAX_DEPTH + b"</a>" * MAX_DEPTH + b"</cib>", "nested deeper than 200"),
@@ -36,7 +36,7 @@ def test_bad_input_is_refused_with_its_place(data: bytes, message: str) -> None:
 
 
 def test_a_document_that_is_too_large_is_refused_before_it_is_read() -> None:
-    with pytest.raises(ParseError, match="more than the limit of 10"):
+    with pytest.raises(ParseError, match="exceeds the limit of 10"):
         Document.from_bytes(b"<cib" + b" " * 20, "the file", max_bytes=10)
 
 
@@ -81,9 +81,9 @@ def test_a_patch_for_another_version_is_refused() -> None:
     new = Document.from_bytes(VERSIONED.replace(b'"3"', b'"4"').replace(b"<configuration/>", b"<configuration a='b'/>"))
     newest = Document.from_bytes(VERSIONED.replace(b'"3"', b'"5"'))
     patch = diff(old, new)
-    with pytest.raises(PatchError, match=r"starts from version 0\.4\.1, this document is at 0\.3\.1"):
+    with pytest.raises(PatchError, match=r"requires version 0\.4\.1, but the document is at 0\.3\.1"):
         old.copy().apply(diff(new, newest))
-    with pytest.raises(OldDataError, match=r"this document is already at 0\.5\.1"):
+    with pytest.raises(OldDataError, match=r"the document is already at 0\.5\.1"):
         newest.apply(patch)
     old.apply(patch)
     assert old.to_compact_bytes() == new.to_compact_bytes()
@@ -94,7 +94,7 @@ def test_a_patch_that_leads_elsewhere_than_it_says_changes_nothing() -> None:
     new = Document.from_bytes(VERSIONED.replace(b'"3"', b'"4"').replace(b"<configuration/>", b"<configuration a='b'/>"))
     patch = Patch.from_xml(diff(old, new).to_xml().replace(b'value="b"', b'value="c"').replace(b'a="b"', b'a="c"'))
     before = old.to_compact_bytes()
-    with pytest.raises(PatchError, match="another digest"):
+    with pytest.raises(PatchError, match="does not match the digest"):
         old.apply(patch)
     assert old.to_compact_bytes() == before
 

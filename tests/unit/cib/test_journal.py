@@ -65,7 +65,7 @@ def test_what_the_journal_of_a_full_disk_still_took_is_safe_and_more_is_refused(
     assert not store.catch_up()
     assert not store.catch_up()
     [told] = store.take_notes()
-    assert f"{JOURNAL} has what is missing in it: No space left on device" in told.text
+    assert f"No space left on device. The latest changes are safe in {JOURNAL}" in told.text
     assert Store.open(tmp_path, nothing_wrong).point == kept.point
     assert isinstance(store.perform(writer.change("d"), journal=True), PersistFailed)
     files.is_full = False

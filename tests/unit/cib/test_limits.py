@@ -32,7 +32,7 @@ def test_a_change_that_makes_the_configuration_too_large_is_refused_with_both_si
     replica.handle(ClientWrite(1, (resource("r" * 300),)), NOW)
     refused = outcome(replica.handle(TimerFired(COMMIT_TIMER), NOW)).outcome
     assert refused.rc != 0
-    assert "at most 300 are taken (PACEKEEPER_CONFIGURATION_MIB_MAX in the daemons' environment" in refused.text
+    assert "limit of 300. To raise the limit, set PACEKEEPER_CONFIGURATION_MIB_MAX in the daemons'" in refused.text
     assert document.to_bytes() == before
 
 

@@ -110,7 +110,7 @@ def test_all_requests_or_none_are_carried_out() -> None:
     good = Request("create", section="resources", xml=b'<primitive id="c" class="lsb" type="x"/>')
     remove = Request("delete", xpath="//primitive[@id='b']")
     bad = Request("modify", section="resources", xml=b'<primitive id="nobody" description="x"/>')
-    with pytest.raises(NotFoundError, match="<primitive id='nobody'> is not in section 'resources'"):
+    with pytest.raises(NotFoundError, match="<primitive id='nobody'>: it is not in section 'resources'"):
         apply_requests(cib, [good, remove, bad])
     assert cib.to_compact_bytes() == before
 
@@ -194,7 +194,7 @@ def test_a_document_replaces_another_in_which_a_section_was_emptied_by_hand() ->
 
 
 def test_replace_refuses_an_older_document() -> None:
-    with pytest.raises(OldDataError, match=r"version 0\.4\.2, in force is 0\.5\.2"):
+    with pytest.raises(OldDataError, match=r"version 0\.4\.2, which is older than the current version 0\.5\.2"):
         apply_requests(document(), [Request("replace", xml=CIB.replace(b'epoch="5"', b'epoch="4"'))])
 
 
@@ -259,16 +259,16 @@ def test_status_changes_are_not_validated() -> None:
         (Request("modify", section="nonsense", xml=b"<x/>"), "section 'nonsense' is unknown"),
         (Request("create", section="nonsense", xml=b"<x/>"), "no section 'nonsense'"),
         (Request("replace", xpath="//nothing", xml=b"<x/>"), "//nothing matches nothing"),
-        (Request("modify", xpath="//[", xml=b"<x/>"), "nothing that //\\[ matches"),
-        (Request("patch", xml=b"<diff format='1'/>"), "has a <diff-removed> or a <diff-added>"),
+        (Request("modify", xpath="//[", xml=b"<x/>"), "not found in the matches of //\\["),
+        (Request("patch", xml=b"<diff format='1'/>"), "must contain a non-empty <diff-removed> or <diff-added>"),
         (Request("patch", xml=b"<diff format='3'/>"), "format '3' is not supported"),
-        (Request("patch", xml=b"<x/>"), "a patch is a <diff> element"),
+        (Request("patch", xml=b"<x/>"), "a patch must be a <diff> element"),
         (
             Request("modify", section="resources", xml=b"<!DOCTYPE a [<!ENTITY b 'c'>]><primitive id='a'/>"),
             "document type",
         ),
         (Request("modify", xml=b'<cib crm_feature_set="99.0"/>'), "feature set 99.0"),
-        (Request("modify", xml=b'<cib epoch="3"/>'), "set the version back"),
+        (Request("modify", xml=b'<cib epoch="3"/>'), "lower the CIB version"),
     ],
 )
 def test_a_bad_request_is_refused_with_a_reason_and_changes_nothing(request_: Request, message: str) -> None:

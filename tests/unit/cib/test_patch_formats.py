@@ -40,10 +40,10 @@ def test_the_older_format_tells_what_goes_what_comes_and_what_changes() -> None:
 def test_a_patch_that_does_not_fit_changes_nothing() -> None:
     elsewhere = document(nodes='<node id="9" uname="a"/>')
     before = elsewhere.to_bytes()
-    with pytest.raises(PatchError, match="which is not there"):
+    with pytest.raises(PatchError, match="the path does not exist"):
         apply_input(elsewhere, OLDER, with_versions=True)
     assert elsewhere.to_bytes() == before
-    with pytest.raises(PatchError, match="another digest"):
+    with pytest.raises(PatchError, match="does not match the digest"):
         apply_input(document(), OLDER.replace(b"<diff ", b'<diff digest="0" '), with_versions=True)
     with pytest.raises(OldDataError):
         apply_input(document(epoch=2), OLDER, with_versions=True)

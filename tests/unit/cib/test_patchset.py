@@ -70,18 +70,21 @@ def change(text: str) -> bytes:
     [
         (change('<change operation="burn" path="/cib"/>'), "unknown operation 'burn', expected create, modify, delete"),
         (change('<change operation="modify" path="/cib/status"/>'), "modify of /cib/status has no change-result"),
-        (change('<change operation="create" path="/cib/status" position="0"/>'), "create at /cib/status carries no"),
+        (change('<change operation="create" path="/cib/status" position="0"/>'), "at /cib/status contains no element"),
         (
             change('<change operation="create" path="/cib/status" position="x"><a/></change>'),
-            "position 'x' is no number",
+            "position 'x' is not a number",
         ),
-        (change('<change operation="create" path="/cib/nothing" position="0"><a/></change>'), "create in /cib/nothing"),
+        (
+            change('<change operation="create" path="/cib/nothing" position="0"><a/></change>'),
+            "create an element in /cib/nothing",
+        ),
         (
             change('<change operation="move" path="/cib/nothing" position="0"/>'),
-            "move /cib/nothing, which is not there",
+            "move /cib/nothing: the path does not exist",
         ),
-        (change('<change operation="move" path="/cib" position="0"/>'), "move the whole document"),
-        (change('<change operation="delete" path="/cib"/>'), "delete the whole document"),
+        (change('<change operation="move" path="/cib" position="0"/>'), "move the root element"),
+        (change('<change operation="delete" path="/cib"/>'), "delete the root element"),
         (b'<diff format="2"><version><source epoch="1"/></version></diff>', "source version lacks one of its three"),
         (b"<diff", "the input of patch:1:"),
     ],

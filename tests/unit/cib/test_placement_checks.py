@@ -27,10 +27,10 @@ def told(constraints: str, resources: str = TWO) -> list[str]:
 @pytest.mark.parametrize(
     ("constraints", "expected"),
     [
-        (together("x", "a", "b") + together("y", "b", "a"), "a, b each follow another of them"),
-        (together("x", "a", "b") + together("y", "b", "a", "-INFINITY"), "but 'y' forbids that"),
-        (ban("a", "n1") + ban("a", "n2"), "primitive 'a': it never runs"),
-        (together("x", "a", "b") + ban("a", "n1") + ban("b", "n2"), "no node is left to 'a' and 'b' together"),
+        (together("x", "a", "b") + together("y", "b", "a"), "colocation loop among a, b"),
+        (together("x", "a", "b") + together("y", "b", "a", "-INFINITY"), "but constraint 'y' forbids that"),
+        (ban("a", "n1") + ban("a", "n2"), "primitive 'a': the resource can never run"),
+        (together("x", "a", "b") + ban("a", "n1") + ban("b", "n2"), "'a' and 'b' must run together, but on every"),
     ],
 )
 def test_a_constraint_that_never_holds_is_told(constraints: str, expected: str) -> None:
@@ -53,4 +53,4 @@ def test_what_can_hold_is_not_told(constraints: str) -> None:
 
 def test_a_resource_that_requires_fencing_needs_it_to_be_enabled() -> None:
     (sentence,) = told("", meta("requires", "fencing"))
-    assert "requires=fencing needs fencing, which is disabled" in sentence
+    assert "requires=fencing is treated as requires=quorum because fencing is disabled" in sentence

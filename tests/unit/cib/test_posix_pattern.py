@@ -81,7 +81,7 @@ def test_random_scribbles_are_refused_where_the_c_library_refuses_them() -> None
             continue  # the C library takes a bound with a backslash in it, which nobody means
         found, expected = ours(text, "ab1"), real(text, "ab1")
         if isinstance(found, str):
-            assert isinstance(expected, str) or "refers back" in found, (text, found)
+            assert isinstance(expected, str) or "backreference" in found, (text, found)
             refused += 1
         else:
             assert not isinstance(expected, str), (text, expected)
@@ -121,12 +121,12 @@ def test_groups_are_what_the_c_library_says(pattern: str, text: str) -> None:
         ("[[:number:]]", "there is no class \\[:number:\\], expected one of alnum"),
         ("[z-a]", "the range z-a ends before it begins"),
         ("[a", "the '\\[' at character 1 is not closed"),
-        ("a{2,1}", "ends before it begins"),
-        ("a{x}", "expected one such as"),
+        ("a{2,1}", "is greater than the maximum"),
+        ("a{x}", "Use a form such as"),
         ("a\\", "ends with a backslash"),
-        ("(a)\\1", "refers back to a group"),
-        ("((a{1,100}){1,100}){1,100}", f"longer than {SIZE_MAX}"),
-        ("(" * 5000, "inside each other"),
+        ("(a)\\1", "backreference"),
+        ("((a{1,100}){1,100}){1,100}", f"expands to more than {SIZE_MAX}"),
+        ("(" * 5000, "nested more than 100 levels"),
     ],
 )
 def test_what_is_no_expression_is_refused_with_the_reason(text: str, reason: str) -> None:
@@ -165,10 +165,10 @@ def test_what_is_remembered_of_many_names_is_bounded() -> None:
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("a" + "+" * 16, "longer than"),
-        ("(" * 16 + "a" + ")+" * 16, "longer than"),
-        ("a" + "?" * 495, "repeated already"),
-        ("a{" + "9" * 5000 + "}", "is no bound"),
+        ("a" + "+" * 16, "expands to more than"),
+        ("(" * 16 + "a" + ")+" * 16, "expands to more than"),
+        ("a" + "?" * 495, "stacked repetition operators"),
+        ("a{" + "9" * 5000 + "}", "is not a valid repetition count"),
     ],
     ids=["loops", "loops in groups", "options", "digits"],
 )

@@ -173,7 +173,7 @@ def test_an_edit_after_a_crash_is_kept_aside_where_the_journal_knows_better() ->
     assert successor.point == writer.point
     [kept] = successor.divergences()
     assert b"by hand" in (successor.read_kept(kept.name) or b"")
-    assert "edited, but from version 0.1; the newest one here is 0.2" in kept.reason
+    assert "edited copy of the outdated version 0.1. The newest version on this node is 0.2" in kept.reason
     again, _ = opened(disk)
     assert (again.origin, again.point) == (DocumentOrigin.OURS, writer.point)
 

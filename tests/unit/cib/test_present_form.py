@@ -69,7 +69,7 @@ def test_a_document_without_former_options_is_used_as_it_is(version: str) -> Non
 
 
 def test_an_old_document_that_cannot_be_upgraded_is_refused() -> None:
-    with pytest.raises(SchemaError, match=r"configuration of pacemaker-1.2 can't be used") as caught:
+    with pytest.raises(SchemaError, match=r"cannot be upgraded from the schema pacemaker-1.2") as caught:
         upgrade_in_memory(old(OLD.replace("<constraints/>", "<constraints><nonsense/></constraints>")))
     assert "nonsense" in caught.value.details[0]
 

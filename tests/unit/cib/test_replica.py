@@ -316,7 +316,9 @@ def test_a_vote_for_an_absent_node_is_refused_with_the_reason_and_can_be_forced(
         (True, 1), (False, 0), (True, 1), (False, 0), (True, 1),
     ]  # fmt: skip
     for refused in (outcomes[1], outcomes[3]):
-        assert "2 of n1, n2 must keep it, and these can't: n2 (it is not in this partition)" in refused.text
+        assert (
+            "2 of the nodes n1, n2 must store the change, but these cannot: n2 (not in this partition)" in refused.text
+        )
     assert has(cluster["n1"], "vip")
 
 
@@ -627,5 +629,5 @@ def test_votes_change_one_node_at_a_time() -> None:
     assert vote_change_problem(("a", "b"), ("a", "b", "c"), ("a", "b")) == ""
     assert vote_change_problem((), ("a", "b"), ("a", "b")) == ""
     assert vote_change_problem(("a", "b", "c"), ("a",), ("a", "b", "c")) == (
-        "votes change one node at a time, this changes b, c"
+        "votes change one node at a time, but this change affects b, c. Add or remove the nodes in separate steps"
     )

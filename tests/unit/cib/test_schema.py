@@ -44,13 +44,16 @@ WRONG = [
     (cib(resources=f'<primitive id="a b" {DUMMY}/>'), "attribute 'id' has the value 'a b', expected a name"),
     (cib(resources=f'<primitive id="1a" {DUMMY}/>'), "attribute 'id' has the value '1a', expected a name"),
     (cib(resources=f"<primitive {DUMMY}/>"), "primitive: attribute 'id' is missing"),
-    (cib(resources=f'<primitve id="a" {DUMMY}/>'), "primitve 'a': is not allowed in <resources> here; allowed: bundle"),
+    (
+        cib(resources=f'<primitve id="a" {DUMMY}/>'),
+        "primitve 'a': this element is not allowed in <resources> at this position; allowed: bundle",
+    ),
     (cib(resources=f'<primitve id="a" {DUMMY}/>'), "did you mean 'primitive'?"),
-    (cib(resources='<group id="g"/>'), "group 'g': an element is missing inside: <primitive>"),
-    (cib(resources='<clone id="c"/>'), "an element is missing inside: <primitive> or <group>"),
+    (cib(resources='<group id="g"/>'), "group 'g': a child element is missing: <primitive>"),
+    (cib(resources='<clone id="c"/>'), "a child element is missing: <primitive> or <group>"),
     (
         cib(resources=f'<clone id="c">{A}<primitive id="b" {DUMMY}/></clone>'),
-        "primitive 'b': is not allowed in <clone>",
+        "primitive 'b': this element is not allowed in <clone>",
     ),
     (
         cib(resources=f'<primitive id="a" {DUMMY}><operations><op id="m" interval="10s"/></operations></primitive>'),
@@ -76,7 +79,7 @@ WRONG = [
     ),
     (
         cib(resources=f'<primitive id="a" {DUMMY}><operations/><operations/></primitive>'),
-        "operations: is not allowed in <primitive> here",
+        "operations: this element is not allowed in <primitive> at this position",
     ),
     (
         cib(
@@ -99,11 +102,14 @@ WRONG = [
     ),
     (
         cib(config='<nvpair id="n" name="a" value="b"/>'),
-        "nvpair 'n': is not allowed in <crm_config> here; allowed: cluster",
+        "nvpair 'n': this element is not allowed in <crm_config> at this position; allowed: cluster",
     ),
     (cib(nodes='<node id="1"/>'), "node '1': attribute 'uname' is missing"),
     (cib(nodes='<node id="1" uname="n1" type="normale"/>'), "expected member, ping or remote"),
-    (cib(nodes='<node id="1" uname="n1" weight="3"/>'), "attribute 'weight' is not allowed here; allowed besides"),
+    (
+        cib(nodes='<node id="1" uname="n1" weight="3"/>'),
+        "attribute 'weight' is not allowed here; other allowed attributes",
+    ),
     (
         cib(resources=A, constraints='<rsc_location id="l" rsc="a" node="n1"/>'),
         "rsc_location 'l': attribute 'score' is missing",
@@ -134,7 +140,7 @@ WRONG = [
     ),
     (
         cib(constraints='<rsc_order id="o"><resource_set id="s"/></rsc_order>'),
-        "element is missing inside: <resource_ref>",
+        "child element is missing: <resource_ref>",
     ),
     (cib(constraints='<rsc_ticket id="t" rsc="a"/>'), "rsc_ticket 't': attribute 'ticket' is missing"),
     (
@@ -147,7 +153,7 @@ WRONG = [
     ),
     (
         cib(resources=A, constraints='<rsc_location id="l" rsc="a"><rule id="r" score="1"/></rsc_location>'),
-        "rule 'r': an element is missing inside:",
+        "rule 'r': a child element is missing:",
     ),
     (
         cib(
@@ -155,7 +161,7 @@ WRONG = [
             constraints='<rsc_location id="l" rsc="a"><rule id="r" score="1"><date_expression id="d"'
             ' operation="date_spec"/></rule></rsc_location>',
         ),
-        "date_expression 'd': an element is missing inside: <date_spec>",
+        "date_expression 'd': a child element is missing: <date_spec>",
     ),
     (
         cib(more='<fencing-topology><fencing-level id="f" target="n1" index="0" devices="d"/></fencing-topology>'),
@@ -165,19 +171,25 @@ WRONG = [
         cib(more='<fencing-topology><fencing-level id="f" target="n1" index="1" devices="d, e"/></fencing-topology>'),
         "attribute 'devices' has the value 'd, e'",
     ),
-    (cib(more='<tags><tag id="t"/></tags>'), "tag 't': an element is missing inside: <obj_ref>"),
+    (cib(more='<tags><tag id="t"/></tags>'), "tag 't': a child element is missing: <obj_ref>"),
     (cib(more='<alerts><alert id="al"/></alerts>'), "alert 'al': attribute 'path' is missing"),
     (
         cib(more='<acls><acl_role id="r"><acl_permission id="p" kind="all" xpath="/"/></acl_role></acls>'),
         "attribute 'kind' has the value 'all', expected read, write or deny",
     ),
-    (cib(more="<constraints/>"), "constraints: is not allowed in <configuration> here"),
-    (cib(more="<notes/>"), "notes: is not allowed in <configuration> here; allowed: acls, alerts"),
+    (cib(more="<constraints/>"), "constraints: this element is not allowed in <configuration> at this position"),
+    (
+        cib(more="<notes/>"),
+        "notes: this element is not allowed in <configuration> at this position; allowed: acls, alerts",
+    ),
     (
         Document.from_bytes(HEAD + b"<configuration><crm_config/><nodes/><resources/></configuration><status/></cib>"),
-        "configuration: an element is missing inside: <constraints>",
+        "configuration: a child element is missing: <constraints>",
     ),
-    (Document.from_bytes(HEAD + b"<status/></cib>"), "status: is not allowed in <cib> here; allowed: configuration"),
+    (
+        Document.from_bytes(HEAD + b"<status/></cib>"),
+        "status: this element is not allowed in <cib> at this position; allowed: configuration",
+    ),
     (
         cib(head=HEAD.replace(b'epoch="1"', b'epoch="one"')),
         "attribute 'epoch' has the value 'one', expected a number of 0",
@@ -196,20 +208,20 @@ WRONG = [
 
 
 WRONG += [
-    (cib(resources=f'{A}<primitive id="a" {DUMMY}/>'), "the id 'a' is taken: a primitive in line 5 has it already"),
-    (cib(resources=A, config='<cluster_property_set id="a"/>'), "primitive 'a': the id 'a' is taken"),
+    (cib(resources=f'{A}<primitive id="a" {DUMMY}/>'), "the id 'a' is already in use by a primitive in line 5"),
+    (cib(resources=A, config='<cluster_property_set id="a"/>'), "primitive 'a': the id 'a' is already in use"),
     (
         cib(resources=A, constraints='<rsc_location id="l" rsc="aa" node="n1" score="1"/>'),
-        "rsc_location 'l': attribute 'rsc' names 'aa', but nothing has that id",
+        "rsc_location 'l': attribute 'rsc' refers to 'aa', which does not exist",
     ),
     (
         cib(constraints='<rsc_order id="o"><resource_set id="s"><resource_ref id="zz"/></resource_set></rsc_order>'),
-        "resource_set 's': attribute 'id' names 'zz', but nothing has that id",
+        "resource_set 's': attribute 'id' refers to 'zz', which does not exist",
     ),
-    (cib(resources='<primitive id="a" template="t"/>'), "attribute 'template' names 't', but nothing has that id"),
+    (cib(resources='<primitive id="a" template="t"/>'), "attribute 'template' refers to 't', which does not exist"),
     (
         cib(resources=f'<primitive id="a" {DUMMY}><meta_attributes id-ref="m"/></primitive>'),
-        "meta_attributes: attribute 'id-ref' names 'm'",
+        "meta_attributes: attribute 'id-ref' refers to 'm'",
     ),
 ]
 
@@ -230,10 +242,13 @@ def claiming(version: str, resources: str = "", constraints: str = "", nodes: st
 @pytest.mark.parametrize(
     ("document", "message"),
     [
-        (claiming("4.0", f'<master id="m">{A}</master>'), "master 'm': is not allowed in <resources> here"),
+        (
+            claiming("4.0", f'<master id="m">{A}</master>'),
+            "master 'm': this element is not allowed in <resources> at this position",
+        ),
         (
             claiming("2.5", '<bundle id="b"><docker image="i"/></bundle>'),
-            "bundle 'b': is not allowed in <resources> here",
+            "bundle 'b': this element is not allowed in <resources> at this position",
         ),
         (
             claiming("4.0", '<primitive id="a" class="upstart" type="x"/>'),
@@ -258,7 +273,7 @@ def claiming(version: str, resources: str = "", constraints: str = "", nodes: st
             ),
             "nvpair 'p': attribute 'value' is missing",
         ),
-        (claiming("2.0", more="<alerts/>"), "alerts: is not allowed in <configuration> here"),
+        (claiming("2.0", more="<alerts/>"), "alerts: this element is not allowed in <configuration> at this position"),
         (
             claiming("3.0", nodes='<node id="1" uname="n" type="normal"/>'),
             "attribute 'type' has the value 'normal', expected member, ping or remote",
@@ -339,4 +354,4 @@ def test_a_document_of_heartbeat_2_is_called_by_its_name() -> None:
     pair = '<attributes><nvpair id="a" name="stonith_enabled" value="false"/></attributes>'
     sets = f'<crm_config><cluster_property_set id="s">{pair}</cluster_property_set></crm_config>'
     (report,) = validate(Document.from_bytes(f"<cib><configuration>{sets}</configuration></cib>".encode()))
-    assert "this is the CIB of a Heartbeat 2" in report.text
+    assert "this CIB is in the Heartbeat 2 format" in report.text

@@ -49,7 +49,7 @@ def test_a_document_that_is_full_is_refused_and_measured_once_in_a_while(monkeyp
     measured, space, large = Measured(monkeypatch), SizeLimit(LIMIT), document(15 * MIB)
     space.reserve(MIB // 2, large, Milliseconds(0))
     for number in range(1000):
-        with pytest.raises(InvalidRequestError, match=r"14 MiB with its status; .* the room above 15"):
+        with pytest.raises(InvalidRequestError, match=r"14 MiB including its status, and the space above 15"):
             space.reserve(MIB, large, Milliseconds(number))
     assert measured.times == 1
     space.reserve(0, large, Milliseconds(1000))  # something is deleted

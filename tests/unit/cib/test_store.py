@@ -227,7 +227,7 @@ def test_an_edit_of_an_older_version_is_kept_aside() -> None:
     assert store.origin is DocumentOrigin.ARCHIVE
     assert b'description="c"' in store.document.to_bytes()
     [kept] = store.divergences()
-    assert "edited, but from version 0.1" in kept.reason
+    assert "edited copy of the outdated version 0.1" in kept.reason
     assert b"a, edited" in (store.read_kept(kept.name) or b"")
 
 
@@ -367,7 +367,7 @@ def test_a_read_only_disk_at_start_is_told_and_the_node_goes_on_from_memory() ->
     store = opened(files)
     assert not store.is_kept
     assert b"by hand" in store.document.to_bytes()
-    assert any("going on from memory" in note.text for note in store.notes)
+    assert any("held only in memory" in note.text for note in store.notes)
 
 
 def test_a_new_stamp_makes_no_new_archive(tmp_path: Path) -> None:
@@ -398,8 +398,8 @@ def test_a_node_whose_directory_cannot_be_made_goes_on_from_memory_until_it_can(
     store = Store.open(tmp_path / "state" / "cib", nothing_wrong)
     assert not store.is_kept
     [note] = store.take_notes()
-    assert f"the directory {tmp_path}/state/cib is missing and cannot be made" in note.text
-    assert "going on from memory" in note.text
+    assert f"the directory {tmp_path}/state/cib is missing and cannot be created" in note.text
+    assert "held only in memory" in note.text
     assert "may be fenced" in note.text
     writer = Writer(store)
     assert isinstance(store.perform(writer.change("a")), PersistFailed)
@@ -423,7 +423,7 @@ def test_a_disk_that_cannot_be_read_is_told_to_whoever_asks_for_kept_documents()
         def names(self) -> list[str]:
             raise OSError(errno.EIO, "Input/output error")
 
-    with pytest.raises(CibError, match="what was kept aside cannot be read: Input/output error"):
+    with pytest.raises(CibError, match="cannot read the conflicting copies of the CIB: Input/output error"):
         opened(Broken()).divergences()
 
 

@@ -172,9 +172,9 @@ CHANGES = [
 
 LOST = [
     (cib("2.10", options=pair("expected-quorum-votes", "2")), "option expected-quorum-votes=2 is dropped"),
-    (cib("2.10", primitive(meta(pair("isolation", "x")))), "the resource is stopped, use a bundle instead"),
-    (cib("3.9", primitive("", "upstart")), "there is no class upstart any more; use systemd or ocf"),
-    (cib("3.9", '<bundle id="b"><rkt image="i"/></bundle>'), "use podman or docker"),
+    (cib("2.10", primitive(meta(pair("isolation", "x")))), "the resource is stopped. Use a bundle instead"),
+    (cib("3.9", primitive("", "upstart")), "the class upstart is no longer supported. Use systemd or ocf"),
+    (cib("3.9", '<bundle id="b"><rkt image="i"/></bundle>'), "Use podman or docker"),
     (cib("3.9", primitive(meta(pair("restart-type", "restart")))), "restart-type=restart is dropped"),
 ]
 

@@ -110,7 +110,7 @@ def test_a_remote_node_waits_for_the_end_of_maintenance_after_a_restore(maintena
     [
         ("Any wording.", (Topic("fencing-disabled"),), False),
         ("Fencing is off for another reason.", (OTHER,), True),
-        ("Fencing is off: a node counts as down 1000 ms after it was last heard", (), False),
+        ("Fencing is off: a node is assumed to be down 1000 ms after its last heartbeat", (), False),
     ],
     ids=["same condition", "similar text", "released DC"],
 )

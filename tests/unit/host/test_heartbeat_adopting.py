@@ -38,7 +38,7 @@ def classic(
         ("HERE 10.0.0.80\n", "none", ""),
         ("HERE 10.0.0.80\n", "local", "other would take them over"),
         ("other 10.0.0.80\n", "all", "other would take them over"),
-        ("HERE 10.0.0.80\nother 10.0.0.81\n", "local", "both run services"),
+        ("HERE 10.0.0.80\nother 10.0.0.81\n", "local", "running both on this node and on other"),
         ("HERE 10.0.0.80\nother 10.0.0.81\n", "all", "other would take them over"),
         ("HERE 10.0.0.80\nother 10.0.0.81\n", "transition", "starting or moving"),
     ],
@@ -54,7 +54,7 @@ def test_the_last_node_goes_with_its_services(tmp_path):
 
 def test_a_watchdog_is_in_the_way(tmp_path):
     (found,) = migration_objections(classic(tmp_path, "other 10.0.0.80\n", "local", extra="watchdog /dev/watchdog\n"))
-    assert "resets this machine when Heartbeat ends" in found.text
+    assert "would reset this machine when Heartbeat exits" in found.text
 
 
 def test_the_first_node_begins_in_maintenance_with_all_nodes_marked(tmp_path):
@@ -80,10 +80,10 @@ def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path,
     for name in ("end", "start"):
         monkeypatch.setattr(heartbeat_control, name, note(name))
     monkeypatch.setattr(heartbeat_control, "starts_at_boot", lambda: True)
-    monkeypatch.setattr(from_heartbeat.machine, "claim", fail)
-    monkeypatch.setattr(from_heartbeat.machine, "release", note("release"))
-    monkeypatch.setattr(from_heartbeat.service, "stop", note("stop"))
-    monkeypatch.setattr(from_heartbeat.service, "enable", note("enable"))
+    monkeypatch.setattr(from_heartbeat.system_setup, "claim", fail)
+    monkeypatch.setattr(from_heartbeat.system_setup, "release", note("release"))
+    monkeypatch.setattr(from_heartbeat.node_service_control, "stop", note("stop"))
+    monkeypatch.setattr(from_heartbeat.node_service_control, "enable", note("enable"))
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     directories.config.mkdir()
     (directories.config / "ha.cf").write_text("as it was")
@@ -98,10 +98,10 @@ def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path,
 
 @pytest.mark.parametrize("stonith", ["", "stonith_host * ssh other\n"])
 def test_the_way_back_leads_to_fencing_where_ha_cf_has_it(tmp_path, monkeypatch, stonith):
-    for module, name in ((heartbeat_control, "end"), (from_heartbeat.machine, "claim")):
+    for module, name in ((heartbeat_control, "end"), (from_heartbeat.system_setup, "claim")):
         monkeypatch.setattr(module, name, lambda **_: None)
     for name in ("enable", "start"):
-        monkeypatch.setattr(from_heartbeat.service, name, lambda: None)
+        monkeypatch.setattr(from_heartbeat.node_service_control, name, lambda: None)
     monkeypatch.setattr(heartbeat_control, "starts_at_boot", lambda: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     directories.config.mkdir()

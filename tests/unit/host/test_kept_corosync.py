@@ -45,8 +45,8 @@ def test_what_lives_on_corosync_comes_along_where_that_is_kept():
 def test_what_would_reset_a_node_on_a_shared_ring_is_refused():
     document = theirs()
     assert "SBD_PACEMAKER=no" in against(document, sbd=Sbd(has_disks=True, watches_cluster=True))
-    assert "without a disk" in against(document, sbd=Sbd(has_disks=False, watches_cluster=True))
-    assert "write 'name: b'" in against(document, CONF.replace("name: b", ""))
+    assert "diskless sbd" in against(document, sbd=Sbd(has_disks=False, watches_cluster=True))
+    assert "add 'name: b'" in against(document, CONF.replace("name: b", ""))
     apply_requests(document, [set_property("stonith-watchdog-timeout", "0s")])
     assert against(document) == ""
     apply_requests(document, [set_property("node-pending-timeout", "2h")])

@@ -50,25 +50,27 @@ def test_each_thing_that_is_not_as_it_should_be_is_named_with_its_node() -> None
         (changed(TWO, problems=("ha.cf:3: warning: x",)), "n2: ha.cf:3: warning: x"),
         (
             changed(TWO, changes=("node added: n3",)),
-            "n2: its files were changed, and it goes on without that: node added",
+            "ha.cf or authkeys on n2 has an unapplied change: node added",
         ),
         (changed(TWO, later=("keepalive: 1s",)), "n2: keepalive: 1s"),
-        (changed(TWO, keys=other_keys), "authkeys has other keys on n2"),
-        (now(TWO, nodes=("n2",)), "n2: its /etc/ha.d/ha.cf does not name n1"),
+        (changed(TWO, keys=other_keys), "the keys in authkeys on n2 differ from those on the other nodes"),
+        (now(TWO, nodes=("n2",)), "/etc/ha.d/ha.cf on n2 does not list n1"),
         (now(TWO, clock_ms=1_090_000), "the clocks of n1 and n2 differ by 1 min 30 s"),
-        (now(TWO, version="2"), "n1 has 1, n2 has 2"),
-        (link(TWO, heard=()), "n2 does not hear n1 on its link ucast eth0 (10.0.0.2)"),
-        (link(TWO, address="10.0.0.9"), "n2 has the address 10.0.0.9, which ha.cf on n1 does not name"),
-        (changed(TWO, now=None), "n2 told nothing of itself"),
+        (now(TWO, version="2"), "n1 runs version 1, n2 runs version 2"),
+        (link(TWO, heard=()), "n2 receives no heartbeats from n1 on link ucast eth0 (10.0.0.2)"),
+        (link(TWO, address="10.0.0.9"), "the address 10.0.0.9 of n2 is missing from ha.cf on n1"),
+        (changed(TWO, now=None), "n2 did not report its state"),
     ):
         (found,) = told(ONE, two)
         assert found.startswith(text)
-    assert told(link(ONE, connected=()), TWO) == ["n1 and n2 hear each other on ucast eth0, but have no TCP connection"]
-    assert told(ONE, TWO, off=("n3",)) == ["n3 is not in the cluster now"]
+    assert told(link(ONE, connected=()), TWO) == [
+        "n1 and n2 exchange heartbeats on ucast eth0, but have no TCP connection"
+    ]
+    assert told(ONE, TWO, off=("n3",)) == ["n3 is offline"]
 
 
 def test_a_link_that_one_node_has_lost_is_one_line() -> None:
-    assert told(link(ONE, heard=()), link(TWO, heard=())) == ["n1 and n2 do not hear each other on link ucast eth0"]
+    assert told(link(ONE, heard=()), link(TWO, heard=())) == ["n1 and n2 cannot reach each other on link ucast eth0"]
     nodes = ("n1", "n2", "n3")
     links = {"n1": (), "n2": ("n3",), "n3": ("n2",)}
     three = [
@@ -78,12 +80,12 @@ def test_a_link_that_one_node_has_lost_is_one_line() -> None:
         )
         for name in nodes
     ]
-    assert told(*three) == ["n1 and the other nodes do not hear each other on link bcast eth1"]
+    assert told(*three) == ["n1 and the other nodes cannot reach each other on link bcast eth1"]
 
 
 def test_a_disk_that_takes_nothing_more_is_told_with_its_node() -> None:
     assert told(ONE, now(TWO, disk="its disk is full")) == [
-        "n2 can't keep changes of the configuration on its disk: its disk is full"
+        "n2 cannot save configuration changes to disk: its disk is full"
     ]
 
 
@@ -98,7 +100,7 @@ def test_of_three_clocks_the_one_that_is_wrong_is_named() -> None:
 def test_a_daemon_that_died_is_told_for_a_day() -> None:
     death = Death("crmd", "signal KILL", 900)
     assert told(ONE, now(TWO, deaths=(death,))) == [
-        "crmd on n2 ended 1 min 40 s ago (signal KILL), and was started again"
+        "crmd on n2 exited unexpectedly 1 min 40 s ago (signal KILL) and was restarted"
     ]
     assert told(now(ONE, clock_ms=90_000_000), now(TWO, clock_ms=90_000_000, deaths=(death,))) == []
 
@@ -109,20 +111,18 @@ def test_a_node_with_another_key_runs_and_is_not_let_in() -> None:
     addresses = {"n3": ("10.0.0.3",), "n4": ("10.0.0.4",)}
     found = refused_nodes(members, list(addresses), addresses.__getitem__)
     assert {node: finding.text for node, finding in found.items()} == {
-        "n3": "node n3 runs, but n1, n2 refuse what it sends: wrong digest"
+        "n3": "node n3 is running, but n1, n2 reject its packets: wrong digest"
     }
     assert refused_nodes([ONE, TWO], ["n3"], {}.__getitem__) == {}, "no name is looked up for nothing"
 
 
 def test_a_narrow_way_is_told_once_with_link_and_sizes() -> None:
     one, two = link(ONE, narrow=(NarrowPath("n2", 9000, 1500),)), link(TWO, narrow=(NarrowPath("n1", 9000, 1500),))
-    assert told(one, two) == [
-        "on link ucast eth0 packets of 9000 bytes do not get through between n1 and n2, those of 1500 do"
-    ]
+    assert told(one, two) == ["link ucast eth0 drops packets of 9000 bytes between n1 and n2 (an MTU of 1500 works)"]
 
 
 def test_a_member_that_knows_only_ipv4_is_not_missed_on_other_links_but_named() -> None:
     one = now(ONE, ipv6_links=(LinkNow("ucast6 eth0", "fd00::1", (), (), ("fd00::2",)),))
-    assert told(one, TWO) == ["the version on n2 knows only IPv4, so it is not on ucast6 eth0"]
+    assert told(one, TWO) == ["n2 runs a version without IPv6 support, so it cannot use ucast6 eth0"]
     two = now(TWO, ipv6_links=(LinkNow("ucast6 eth0", "fd00::2", (), (), ("fd00::1",)),))
-    assert told(one, two) == ["n1 and n2 do not hear each other on link ucast6 eth0"]
+    assert told(one, two) == ["n1 and n2 cannot reach each other on link ucast6 eth0"]

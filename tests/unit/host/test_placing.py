@@ -159,7 +159,7 @@ def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monk
     aside = root / "usr/sbin/crm_mon.distrib"
     aside.write_text("somebody's")
     before = state(root)
-    with pytest.raises(InstallError, match=r"/usr/sbin/crm_mon\.distrib is there already"):
+    with pytest.raises(InstallError, match=r"/usr/sbin/crm_mon\.distrib already exists"):
         command_links.place(root)
     assert state(root) == before
     aside.unlink()
@@ -169,7 +169,7 @@ def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monk
         command_links.place(root)
     assert state(root) == before
     monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "pacemakerd"])
-    with pytest.raises(InstallError, match="corosync, pacemakerd still run here"):
+    with pytest.raises(InstallError, match=r"still running on this machine \(corosync, pacemakerd\)"):
         command_links.place(root)
     assert state(root) == before
 
@@ -184,7 +184,7 @@ def test_corosync_may_run_and_has_its_tools_where_it_is_the_engine(root: Path, m
     assert state(root)["usr/sbin/corosync-cfgtool"] == "real"
     assert "corosync" not in state(root)["diverted"]
     monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "pacemakerd"])
-    with pytest.raises(InstallError, match=r"^pacemakerd still runs here"):
+    with pytest.raises(InstallError, match=r"still running on this machine \(pacemakerd\)"):
         command_links.place(root, keeps_corosync=True)
 
 

@@ -59,10 +59,10 @@ def test_a_corosync_that_keeps_running_keeps_its_vote():
     ("edited", "expected"),
     [
         (with_keys("n1", REPLACED).taken, "would disconnect it from n2"),
-        (member("n1", file="streamport 700").taken, "another TCP port"),
+        (member("n1", file="streamport 700").taken, "a different TCP port"),
         (member("n1", file="keepalive 6\ndeadtime 30").taken, "lose contact with n2"),
         (member("n1", file="keepalive 100ms\ndeadtime 1").taken, "lose contact with n2"),
-        (replace(member("n1").taken, ok=False, problems=("typo",)), "could not start again: typo"),
+        (replace(member("n1").taken, ok=False, problems=("typo",)), "would fail to restart: typo"),
         (replace(member("n1").taken, restart_risks=("no link",)), "no link"),
         (member("n1", file="deadtime 30\nstreamport 694").taken, ""),
     ],
@@ -83,7 +83,7 @@ def test_edited_corosync_files():
     cipher = replace(RING, conf=b"new", not_in_force=("totem.crypto_cipher",))
     assert not risks(on_corosync(RING, RING, RING))
     assert "key file differs" in risks(on_corosync(replace(RING, key=b"new"), RING, RING))
-    assert "could not start again" in risks(on_corosync(RingNow(trouble="typo"), RING, RING))
+    assert "would fail to restart" in risks(on_corosync(RingNow(trouble="typo"), RING, RING))
     assert "could not rejoin" in risks(on_corosync(cipher, cipher, cipher))
     assert "could not rejoin" in risks(on_corosync(cipher, RING, RING), 3)
     assert not risks(on_corosync(cipher, cipher, cipher), 3)
@@ -92,7 +92,7 @@ def test_edited_corosync_files():
 def test_crm_stops_nothing_unless_forced(monkeypatch):
     ran = []
     monkeypatch.setattr(cluster_restart, "gather", lambda _: facts(3, 2))
-    monkeypatch.setattr(cluster_restart.here, "is_engine", lambda: False)
+    monkeypatch.setattr(cluster_restart.local_corosync, "is_engine", lambda: False)
     monkeypatch.setattr(cluster, "_run_by_node_type", lambda _, nodes, words, *__, **___: ran.append((nodes, words)))
     session = SimpleNamespace(force=False, agree=False, backend=SimpleNamespace(client=lambda: None))
     with pytest.raises(CommandError, match="nothing was stopped"):

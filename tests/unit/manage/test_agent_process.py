@@ -38,7 +38,7 @@ def test_an_agent_that_takes_too_long_is_ended_with_its_children(root: Path) -> 
     for limit_ms in (500, 5000, 50_000):  # a slow machine may need more to begin at all
         answered = run_agent_locally(Operation("x", agent, "validate-all", 0, limit_ms, {"file": str(file)}))
         assert answered.status == OperationStatus.TIMEOUT
-        assert answered.reason == f"it did not end within {limit_ms} ms"
+        assert answered.reason == f"the agent timed out after {limit_ms} ms"
         if file.exists() and file.read_text():
             break
     child = int(file.read_text())

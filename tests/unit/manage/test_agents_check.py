@@ -82,10 +82,13 @@ def test_what_must_be_unique_is_refused_a_second_time() -> None:
     address, mount = "IPaddr2 params ip=192.0.2.10", "Filesystem params directory=/srv fstype=ext4 device=/dev/"
     stop = "op stop timeout=100s"
     assert sentences(f"primitive vip2 ocf:pacekeeper:{address} {stop}", base=TWO_NODES) == [
-        "error: primitive 'vip2': ip=192.0.2.10 is that of vip as well: 'ip' must be unique"
+        "error: primitive 'vip2': ip=192.0.2.10 is also used by vip, but 'ip' must be unique"
     ]
     [told] = sentences(*(f"primitive {name} ocf:pacekeeper:{mount}{name} {stop}" for name in ("sda", "sdb")))
-    assert told == "warning: primitive 'sdb': directory=/srv is that of sda as well: no node may run both"
+    assert (
+        told == "warning: primitive 'sdb': directory=/srv is also used by sda. "
+        "Make sure that these resources never run on the same node"
+    )
 
 
 def test_a_value_that_was_no_more_unique_before_is_only_warned_of() -> None:
@@ -116,8 +119,9 @@ def test_a_unit_that_systemd_starts_at_boot_is_warned_of(tmp_path: Path, monkeyp
     (tmp_path / "multi-user.target.wants").mkdir()
     (tmp_path / "multi-user.target.wants/web.service").symlink_to(tmp_path / "web.service")
     assert sentences(*(f"primitive {unit} op stop timeout=100s" for unit in ("a systemd:web", "b systemd:db"))) == [
-        "warning: primitive 'a': systemd starts web with multi-user.target, whatever the cluster does: "
-        "`systemctl disable web` on every node"
+        "warning: primitive 'a': systemd starts web with multi-user.target, "
+        "so it can run on several nodes at once and corrupt shared data. "
+        "Disable the unit: run 'systemctl disable web' on every node"
     ]
 
 
@@ -133,11 +137,15 @@ def test_a_unit_that_goes_with_another_is_disabled_there(tmp_path: Path, monkeyp
     timely = "op stop timeout=100s"
     assert sentences(f"primitive a systemd:db@main {timely}") == []
     (own / "multi-user.target.wants/db.service").symlink_to(own / "db.service")
-    disable = "with multi-user.target, whatever the cluster does: `systemctl disable db` on every node"
+    disable = (
+        "with multi-user.target, so it can run on several nodes at once and corrupt shared data. "
+        "Disable the unit: run 'systemctl disable db' on every node"
+    )
     assert sentences(f"primitive a systemd:db@main {timely}", f"primitive b systemd:db {timely}") == [
         f"warning: primitive 'a': systemd starts db@main {disable}",
         f"warning: primitive 'b': systemd starts db {disable}",
-        "warning: primitive 'b': db runs nothing itself, so that a failure is not noticed; what runs is db@main",
+        "warning: primitive 'b': db is a wrapper unit without processes, so a failure goes unnoticed. "
+        "Use db@main as the resource instead",
     ]
     (own / "db@.service").write_text("[Unit]\nPartOf=db.service\n[Service]\nExecStart=/usr/bin/db %i\n")
     assert sentences(f"primitive b systemd:db {timely}") == [f"warning: primitive 'b': systemd starts db {disable}"]
@@ -165,24 +173,28 @@ APP = {"app.service": "[Service]\n", "multi-user.target.wants/app.service": "->a
 @pytest.mark.parametrize(
     ("units", "name", "told"),
     [
-        ({**WEB, **ENABLED, "www.service": "->web.service"}, "www", ["`systemctl disable web`"]),
+        ({**WEB, **ENABLED, "www.service": "->web.service"}, "www", ["'systemctl disable web'"]),
         (
             {"web.service": "[Install]\nAlias=www.service\n", "www.service": "->web.service"},
             "www",
-            ["only while it is enabled: configure systemd:web"],
+            ["only while web is enabled. Use the agent systemd:web instead"],
         ),
-        ({**WEB, **SOCKET}, "web", ["`systemctl disable --now web.socket`"]),
+        ({**WEB, **SOCKET}, "web", ["'systemctl disable --now web.socket'"]),
         ({**WEB, **SOCKET, "web.socket": "[Socket]\nAccept=yes\n"}, "web", []),
         ({**WEB, **SOCKET, "web.socket": "[Socket]\nService=other.service\n"}, "web", []),
         ({**WEB, "web.socket": "[Socket]\n"}, "web", []),
-        ({**WEB, **TIMER, "www.service": "->web.service"}, "web", ["`systemctl disable --now daily.timer`"]),
-        ({**WEB, "web.path": "[Path]\n", "paths.target.wants/web.path": "->web.path"}, "web", ["web.path starts web"]),
+        ({**WEB, **TIMER, "www.service": "->web.service"}, "web", ["'systemctl disable --now daily.timer'"]),
+        (
+            {**WEB, "web.path": "[Path]\n", "paths.target.wants/web.path": "->web.path"},
+            "web",
+            ["web.path can start web"],
+        ),
         (
             {"web.service": "[Unit]\nRequires=web.socket\n", "web.socket": "[Socket]\n"},
             "web",
-            ["put systemd:web.socket before it"],
+            ["Add a systemd:web.socket resource before this one in a group"],
         ),
-        ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app`"]),
+        ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app'"]),
         ({"web.service": "[Unit]\nWants=app.service\n", "app.service": "[Unit]\nWants=web.service\n"}, "web", []),
     ],
 )
@@ -201,8 +213,9 @@ def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, mon
     assert sentences(line) == []
     with_units(tmp_path, monkeypatch, {"multi-user.target.wants/nginx.service": "->nginx.service"})
     assert sentences(line) == [
-        "warning: primitive 'a': systemd starts nginx with multi-user.target, beside the server that this agent runs: "
-        "`systemctl disable --now nginx` on every node"
+        "warning: primitive 'a': systemd starts nginx with multi-user.target, "
+        "in addition to the server that this agent runs. Two instances can corrupt shared data. "
+        "Stop and disable the unit: run 'systemctl disable --now nginx' on every node"
     ]
 
 
@@ -212,8 +225,8 @@ def test_a_stop_that_would_have_the_node_fenced_too_early_is_warned_of(
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
     (tmp_path / "web.service").write_text("[Service]\n")
     assert sentences("primitive a systemd:web") == [
-        "warning: primitive 'a': a stop that takes more than 20s has failed, for which the node is fenced; "
-        "the agent advises 100s: `crm configure default-timeouts a`"
+        "warning: primitive 'a': the default stop timeout is 20s, but the agent advises 100s. "
+        "If a stop times out, the node is fenced. Apply the advised timeouts: run 'crm configure default-timeouts a'"
     ]
     assert sentences("primitive a systemd:web op stop timeout=30s") == []
     assert sentences("op_defaults timeout=2min", "primitive a systemd:web") == []

@@ -76,7 +76,7 @@ def test_the_drill_waits_for_replicas_and_fails_if_they_do_not_catch_up():
     course, behind = DrillStateMachine(MARK, 0, 0), replace(THERE, unsynced=("db on n3",))
     assert play(course, behind, behind, behind) == [[], [], []]
     assert course.step(behind, SETTLE_MS + SYNC_MS) == [Act.RELEASE]
-    assert course.troubles == ["not in sync without n1: db on n3"]
+    assert course.troubles == ["replicas not in sync without n1: db on n3"]
 
 
 def test_a_new_primary_must_continue_the_history_of_the_previous_one():
@@ -105,7 +105,7 @@ def test_a_node_that_is_lost_during_its_stop_fails_the_drill_without_fencing(cod
 def test_a_replica_on_another_host_is_a_deviation():
     there = replace(THERE, places={"a": ("b-0",)}, hosts={"b-0": "n3"})
     told = moved(plan(replace(MOVES, after=("b-0",), hosts={"b-0": "n2"})), [], there=there)
-    assert told.deviations == ("a came up on b-0 on n3, not on b-0 on n2",)
+    assert told.deviations == ("a started on b-0 on n3 instead of b-0 on n2",)
 
 
 def test_the_report_gives_one_duration_for_an_outage():
@@ -130,7 +130,7 @@ def test_incidents_dated_in_the_future_by_a_wrong_clock_are_not_the_drills(monke
     accounts = (NodeIncidents(0, found) for found in ([earlier], [earlier, own]))
     backend.client().incidents.side_effect = [zlib.compress(msgspec.json.encode(each)) for each in accounts]
     monkeypatch.setattr(runner, "LiveBackend", lambda _: backend)
-    for name in ("_follow", "_say_alive"):
+    for name in ("_follow", "_send_keepalives"):
         monkeypatch.setattr(runner.Drill, name, lambda *_: None)
     assert [each.at for each in runner.Drill(plan(), print).run().incident_steps] == [own.began]
 

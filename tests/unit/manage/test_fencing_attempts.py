@@ -32,13 +32,13 @@ def test_attempts_that_failed_are_one_line_and_one_finding() -> None:
     assert len(lines) == 1
     assert "reboot of beta failed" in lines[0]
     assert "(3 times since '" in lines[0]
-    assert wrong == ["fencing of beta has failed 3 times (no reason was told)"]
+    assert wrong == ["fencing of beta has failed 3 times (no reason was reported)"]
 
 
 def test_a_node_that_was_fenced_at_last_is_no_trouble_any_more() -> None:
     lines, wrong = told(action("success", 40, kind="off"), action("failed", 30), action("failed", 10, "gamma"))
     assert lines[0].endswith("(a later attempt succeeded)")
-    assert wrong == ["fencing of gamma has failed (no reason was told)"]
+    assert wrong == ["fencing of gamma has failed (no reason was reported)"]
 
 
 def test_a_failure_after_a_success_counts_and_switching_on_is_no_fencing() -> None:

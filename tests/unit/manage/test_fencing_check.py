@@ -59,17 +59,17 @@ def test_a_node_that_no_device_names_is_told_and_so_is_the_name_that_no_node_has
     quoted = told(device("power", pcmk_host_list='"node1 node2"'.replace('"', "&quot;")))
     assert len(quoted) == 5, "one quote too many: two names that are none, a useless device, two nodes without one"
     (name, node) = told(device("power", pcmk_host_map="node1:1;node3:2"))
-    assert "it is to fence 'node3', but no node has this name" in name
-    assert "node 'Node2': no fencing device names it" in node
+    assert "the device is configured to fence 'node3', but no node has this name" in name
+    assert "node 'Node2': no fence device lists this node" in node
 
 
 def test_levels_that_cannot_work_are_told() -> None:
     (stopped,) = told(BOTH + device("b", pcmk_host_list="node1"), level('target="node2"', "a,b"))
-    assert "each of its fencing levels has a device that" in stopped
+    assert "each fencing level of this node includes a device that" in stopped
     (unused,) = told(BOTH, level('target-pattern="^web"', "a"))
-    assert "no node has a name that matches '^web'" in unused
+    assert "no node name matches the POSIX extended regular expression '^web'" in unused
     (broken,) = told(BOTH, level('target-pattern="node[2"', "a"))
-    assert "is no POSIX extended regular expression: the '[' at character 5 is not closed" in broken
+    assert "is not a valid POSIX extended regular expression: the '[' at character 5 is not closed" in broken
 
 
 def test_without_fencing_there_is_nothing_to_tell() -> None:
@@ -80,7 +80,7 @@ def test_health_does_not_say_that_lost_nodes_are_fenced_where_one_cannot_be() ->
     data = cib(device("power", pcmk_host_list="node1"))
     found = findings(read_status(data), verify_cib(data), [])
     assert FENCED not in [finding.text for finding in found]
-    assert any(finding.level == RISK and "no fencing device names it" in finding.text for finding in found)
+    assert any(finding.level == RISK and "no fence device lists this node" in finding.text for finding in found)
 
 
 BOARD = ('<parameter name="plug" required="0"/>', '<action name="on" automatic="0"/><action name="status"/>')
@@ -123,10 +123,10 @@ def test_a_device_that_provides_unfencing_is_not_told(monkeypatch: pytest.Monkey
 @pytest.mark.parametrize(
     ("agent", "levels", "warning"),
     [
-        ("null", "", "switches nothing"),
-        ("fence_heuristics_ping", "", "switches nothing"),
+        ("null", "", "reports success without fencing anything"),
+        ("fence_heuristics_ping", "", "reports success without fencing anything"),
         ("fence_heuristics_ping", level('target-pattern="."', "odd,a"), ""),
-        ("external/ssh", "", "has the node reset itself"),
+        ("external/ssh", "", "relies on the node to reset itself"),
     ],
 )
 def test_a_device_that_does_not_fence_is_told(agent: str, levels: str, warning: str) -> None:
@@ -138,16 +138,21 @@ def test_a_device_that_does_not_fence_is_told(agent: str, levels: str, warning: 
 
 def test_names_that_a_classic_plugin_would_not_find_are_told() -> None:
     (report,) = told(device("host", hostlist="node1 Node2:VM").replace("fence_lab", "external/libvirt"))
-    assert "told names in small letters" in report
+    assert "receive node names in lower case" in report
 
 
 def test_a_device_that_answers_for_nobody_is_told() -> None:
     stranger = device("spare", pcmk_host_list="node7")
-    assert "primitive 'spare': it fences none of the nodes" in told(BOTH + stranger)
+    assert any(
+        line.startswith("primitive 'spare': the device cannot fence any node.") for line in told(BOTH + stranger)
+    )
     both = '<fencing-topology><fencing-level id="l1" index="1" target="node1" devices="a"/>'
     both += '<fencing-level id="l2" index="1" target="node2" devices="a"/></fencing-topology>'
     (unused,) = told(BOTH + device("b", pcmk_host_list="node1"), both)
-    assert unused == "primitive 'b': it is never used: the levels of node1 do not name it"
+    assert (
+        unused == "primitive 'b': the device is never used, because the fencing levels of node1 do not include it. "
+        "Add it to a level: run 'crm configure edit fencing_topology'"
+    )
 
 
 def counting_on_watchdogs(nodes: int, devices: str = "", levels: str = "", value: str = "-1") -> list[str]:
@@ -161,10 +166,10 @@ def counting_on_watchdogs(nodes: int, devices: str = "", levels: str = "", value
 
 def test_nodes_that_reset_themselves_need_no_device() -> None:
     told = counting_on_watchdogs(3, device("power", pcmk_host_list="node1"))
-    assert not [text for text in told if "no fencing device names it" in text]
+    assert not [text for text in told if "no fence device lists this node" in text]
     named = device("watchdog", pcmk_host_list="node1 node2").replace("fence_lab", "fence_watchdog")
     (third,) = counting_on_watchdogs(3, named + device("power", pcmk_host_list="node1"))
-    assert "node 'node3': no fencing device names it" in third
+    assert "node 'node3': no fence device lists this node" in third
 
 
 def test_two_nodes_can_not_rely_on_their_watchdogs() -> None:
@@ -194,6 +199,6 @@ def for_all(*levels: str) -> str:
 )
 def test_kdump_has_to_be_first_and_not_all(devices: str, levels: str, is_late: bool, is_all: bool) -> None:
     said = told(devices, levels)
-    assert sum("node1, Node2 would be reset while the dump is written" in each for each in said) == is_late
+    assert sum("node1, Node2 would be reset while writing a crash dump" in each for each in said) == is_late
     assert sum("can be fenced only while it writes a crash dump" in each for each in said) == 2 * is_all
     assert len(said) == is_late + 2 * is_all

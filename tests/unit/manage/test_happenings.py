@@ -34,10 +34,10 @@ UTC = local_zone("UTC")
         ("web_stop_0 on n1|web_start_0 on n1", "Restarted web on n1"),
         ("web_stop_0 on n1|db_stop_0 on n1", "Stopped web and db on n1"),
         ("db:0_demote_0 on n1|db:1_promote_0 on n2", "Demoted db:0 on n1. Promoted db:1 on n2"),
-        ("vm_migrate_to_0 on n1|vm_migrate_from_0 on n2|vm_stop_0 on n1", "Moved while running vm from n1 to n2"),
+        ("vm_migrate_to_0 on n1|vm_migrate_from_0 on n2|vm_stop_0 on n1", "Live-migrated vm from n1 to n2"),
         ("a_b_start_0 on n1|c_start_0 on n1|d_start_0 on n1|e_start_0 on n1|f_start_0 on n1",
          "Started a_b, c, d, e and 1 more on n1"),
-        ("web_monitor_0 on n1|web_monitor_0 on n2", "Looked what runs on n1 and n2"),
+        ("web_monitor_0 on n1|web_monitor_0 on n2", "Probed resources on n1 and n2"),
         ("db_pre_notify_start_0 on n1|db_start_0 on n2", "Started db on n2"),
         ("web_monitor_10000 on n1|nonsense", ""),
     ],
@@ -65,8 +65,8 @@ def test_a_transition_ends_where_its_end_is_though_that_comes_later() -> None:
     ]  # fmt: skip
     (one,) = build_timeline("n1", begun, lambda: later)
     assert (one.text, one.duration_s, one.level) == ("Started web on n1", 3, "risk")
-    assert one.outcome == "aborted: why (not), 2 actions were not done"
-    assert build_timeline("n1", begun, lambda: ())[0].outcome == "its end is not in the log"
+    assert one.outcome == "aborted: why (not), 2 actions were not run"
+    assert build_timeline("n1", begun, lambda: ())[0].outcome == "its outcome is not in the log"
 
 
 def test_nodes_that_tell_of_the_same_are_heard_once() -> None:

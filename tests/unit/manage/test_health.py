@@ -34,7 +34,7 @@ def wrong(up: str, crmd: str, join: str) -> list[str]:
 
 def test_a_node_that_is_heard_and_has_to_be_fenced_is_not_called_lost() -> None:
     told = wrong("true", "online", "member")
-    assert "node alpha has to be fenced: db could not be stopped there: 'crm node fence alpha'" in told
+    assert "node alpha has to be fenced: db failed to stop on it: 'crm node fence alpha'" in told
 
 
 def test_a_node_that_fell_silent_is_lost() -> None:
@@ -51,7 +51,7 @@ def test_without_fencing_a_node_that_fell_silent_while_it_left_is_lost_too() -> 
         .replace("<crm_config/>", f"<crm_config>{unfenced}</crm_config>")
         .replace("<lrm id", f"{leaving}</instance_attributes></transient_attributes><lrm id")
     )
-    assert any("node alpha is lost: nothing is heard" in line for line in told(document))
+    assert any("node alpha is lost: it stopped sending heartbeats" in line for line in told(document))
     assert [
         line for line in told(document.replace('expected="member"', 'expected="down"')) if "node alpha is lost" in line
     ] == []
@@ -83,21 +83,23 @@ NOTHING_RUNS = DB_FAILED.replace('operation="start" call-id="5"', 'operation="st
 
 
 def test_a_cause_is_one_line_with_the_agents_words_and_what_waits_for_it() -> None:
-    (line,) = [each for each in told(NOTHING_RUNS) if " nowhere" in each]
-    assert line.startswith("wrong: db runs nowhere, and web waits for it: ")
+    (line,) = [each for each in told(NOTHING_RUNS) if " is not running" in each]
+    assert line.startswith("wrong: db is not running, and web waits for it: ")
     assert "its start failed on alpha: port 5432 is taken" in line
 
 
 def test_want_of_quorum_is_told_once_with_all_that_it_stops() -> None:
     lines = told(NOTHING_RUNS.replace('have-quorum="1"', 'have-quorum="0"').replace("INFINITY", "0"))
     assert [line for line in lines if "web" in line or "db" in line or "quorum" in line] == [
-        "wrong: there is no quorum (no-quorum-policy stop), so web and db can't run: 'heartbeat status'"
+        "wrong: there is no quorum (no-quorum-policy stop), so web and db cannot run: 'heartbeat status'"
     ]
 
 
 def test_nothing_is_said_to_be_well_that_is_not() -> None:
     well = told(NOTHING_RUNS, without="")
-    assert not [line for line in well if "every resource that should run does" in line or "nothing has failed" in line]
+    assert not [
+        line for line in well if "all enabled resources are running" in line or "no operations have failed" in line
+    ]
 
 
 def fenced(when: int, why: str = "stop of db failed there: it hangs") -> FencingView:
@@ -119,7 +121,9 @@ def test_why_a_node_was_fenced_is_told_for_a_day_after_it_is_back() -> None:
 
 def test_a_fence_device_may_be_known_on_the_node_that_was_lost_and_on_the_next() -> None:
     lost = TWO_NODES.replace('in_ccm="true" crmd="online" join="member"', 'in_ccm="false" crmd="offline" join="down"')
-    assert not [line for line in told(lost.replace('"false"/>', '"true"/>', 1)) if "once is meant" in line]
+    assert not [
+        line for line in told(lost.replace('"false"/>', '"true"/>', 1)) if "must be active on only one node" in line
+    ]
 
 
 def test_a_finding_says_what_it_is_about_for_programs_too() -> None:
@@ -133,16 +137,19 @@ def test_what_is_waited_for_is_told_with_what_can_t_start_before() -> None:
     status.activity = ["alpha: stopping vip (20 s, at most 1 min)"]
     found = findings(status, [], [], why=inactive_reasons_of(data, names_to_explain(status)))
     (line,) = [each.text for each in found if each.text.startswith("db ")]
-    assert line == "db runs nowhere: it is to be started on alpha; first: alpha: stopping vip (20 s, at most 1 min)"
+    assert (
+        line == "db is not running: it is scheduled to start on alpha; "
+        "in progress: alpha: stopping vip (20 s, at most 1 min)"
+    )
 
 
 def test_a_cluster_that_has_no_dc_yet_has_not_lost_all_its_nodes() -> None:
     status = read_status(STATE.format(up="false", crmd="offline", join="down").encode())
     ControllerStatus(["Waiting for the controller of alpha."], []).merge_into(status)
     sentences = [each.text for each in findings(status, [], [])]
-    assert sentences[0] == "there is no DC: nothing is decided, and what runs is not known yet"
+    assert sentences[0] == "there is no DC: the cluster cannot manage resources, and their state is unknown"
     assert "Waiting for the controller of alpha." in sentences
-    assert not [text for text in sentences if "lost" in text or "nowhere" in text]
+    assert not [text for text in sentences if "lost" in text or "is not running" in text]
 
 
 def test_what_could_not_be_stopped_is_one_line_also_where_it_was_to_be_stopped() -> None:
@@ -168,7 +175,7 @@ def test_what_fails_every_few_seconds_needs_somebody_now() -> None:
     )
     last = '<nvpair id="last" name="last-failure-vip#monitor_10000" value="{}"/><nvpair id="status-alpha-pingd"'
     for failed, line in (
-        (now, "wrong: vip fails again and again, 7 times on alpha (monitor: the address is gone)"),
+        (now, "wrong: vip keeps failing, 7 times on alpha (monitor: the address is gone)"),
         (now - 3600, "risk: vip has failed 7 times on alpha (monitor: the address is gone)"),
     ):
         document = often.replace('<nvpair id="status-alpha-pingd"', last.format(failed))
@@ -178,24 +185,28 @@ def test_what_fails_every_few_seconds_needs_somebody_now() -> None:
 def test_nothing_is_called_well_that_nobody_watches() -> None:
     off = '<nvpair id="mm" name="maintenance-mode" value="true"/><nvpair id="o2"'
     lines = told(TWO_NODES.replace('<nvpair id="o2"', off), without="")
-    assert not [line for line in lines if "nothing has failed" in line or "every resource" in line]
+    assert not [line for line in lines if "no operations have failed" in line or "all enabled resources" in line]
 
 
 def test_a_resource_in_maintenance_is_not_called_unmanaged() -> None:
     web = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"'
     meta = '<meta_attributes id="web-m"><nvpair id="web-mm" name="maintenance" value="true"/></meta_attributes>'
     lines = told(TWO_NODES.replace(f"{web}/>", f"{web}>{meta}</primitive>"))
-    assert "risk: web is in maintenance: it is not watched: 'crm maintenance off web'" in lines
+    assert "risk: web is in maintenance: it is not monitored or recovered: 'crm maintenance off web'" in lines
 
 
 def test_a_group_that_is_left_alone_is_one_line() -> None:
     for name, value, line in (
-        ("maintenance", "true", "site is in maintenance: it is not watched: 'crm maintenance off site'"),
-        ("is-managed", "false", "site is unmanaged: it is not recovered: 'crm resource manage site'"),
+        ("maintenance", "true", "site is in maintenance: it is not monitored or recovered: 'crm maintenance off site'"),
+        (
+            "is-managed",
+            "false",
+            "site is unmanaged: the cluster will not recover it if it fails: 'crm resource manage site'",
+        ),
     ):
         meta = f'<meta_attributes id="site-m"><nvpair id="site-mm" name="{name}" value="{value}"/></meta_attributes>'
         lines = told(TWO_NODES.replace('<group id="site">', f'<group id="site">{meta}'))
-        assert [each for each in lines if "not watched" in each or "unmanaged" in each] == [f"risk: {line}"]
+        assert [each for each in lines if "not monitored" in each or "unmanaged" in each] == [f"risk: {line}"]
 
 
 def test_an_agent_that_is_missing_on_all_other_nodes_is_told_before_it_is_needed() -> None:
@@ -207,8 +218,8 @@ def test_an_agent_that_is_missing_on_all_other_nodes_is_told_before_it_is_needed
         'last-rc-change="1767600000" exit-reason="no such agent"/></lrm_resource></lrm_resources></lrm></node_state>'
     )
     document = TWO_NODES[: TWO_NODES.index('<node_state id="beta"')] + probe + "</status></cib>"
-    (line,) = [line for line in told(document) if " alone" in line]
-    assert line == "risk: web can run on alpha alone; beta: Not installed: 'crm explain web'"
+    (line,) = [line for line in told(document) if "can run only on" in line]
+    assert line == "risk: web can run only on alpha and cannot fail over; beta: Not installed: 'crm explain web'"
     ban = '<rsc_location id="not-there" rsc="site" node="beta" score="-INFINITY"/></constraints>'
     wanted = document.replace("</constraints>", ban)
-    assert not [line for line in told(wanted) if " alone" in line]
+    assert not [line for line in told(wanted) if "can run only on" in line]

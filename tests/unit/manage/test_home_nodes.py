@@ -68,7 +68,7 @@ def test_a_node_takes_back_what_runs_away_from_home() -> None:
     copy = cluster({"mail": "n2", "files": "n2"})
     assert take_over(copy, "foreign", "n1") == ["mail"]
     assert take_over(cluster({"mail": "n2", "files": "n2"}), "all", "n1") == ["mail", "files"]
-    with pytest.raises(ActionError, match="n1 is not online or in standby"):
+    with pytest.raises(ActionError, match=r"n1 cannot run .*: the node is offline, in standby"):
         take_over(cluster({"mail": "n2"}, standby="n1"), "all", "n1")
 
 

@@ -155,7 +155,7 @@ def test_weights_that_keepalived_ignores_are_ignored_and_named():
     group = "vrrp_sync_group both {\n group {\n web\n inner\n }\n}\n" + instance(name="inner", address="10.0.0.1")
     for text in (instance("priority 255", TRACKS), group + instance(TRACKS, "track_interface { eth1 weight 5 }")):
         proposal, copy = imported(script("weight -5") + text)
-        assert "check moves nothing" in said(proposal, Verdict.SAME)
+        assert "check has no effect" in said(proposal, Verdict.SAME)
         assert copy.find("track-check") is None
     assert where(copy, {"n1": {"link-eth1": 0}, "n2": {"link-eth1": 1}}, "n1", "both") == "n2"
     assert [each.id for each in resources(copy.document) if each.container == "both"] == [
@@ -270,7 +270,7 @@ def test_scripts_keep_their_words_and_get_a_shell_only_for_its_signs(theirs, our
 def test_a_check_of_keepalived_itself_is_left_out():
     proposal, copy = imported(script(command="killall -0 keepalived") + instance(TRACKS))
     assert copy.find("track-check") is None
-    assert "n1.conf:1: check looks for keepalived itself" in said(proposal, Verdict.NO_COUNTERPART)
+    assert "n1.conf:1: check checks for keepalived itself" in said(proposal, Verdict.NO_COUNTERPART)
 
 
 @pytest.mark.parametrize(
@@ -310,8 +310,8 @@ def test_whatever_calls_a_script_that_ends_keepalived_it_is_found(tmp_path, call
 
 def test_checks_that_keepalived_never_ran_are_not_run_and_are_named():
     proposal, copy = imported(instance(TRACKS) + script())
-    assert (copy.find("track-check"), "further down" in said(proposal, Verdict.TO_DO)) == (None, True)
-    assert "n1.conf:1: nothing tracks the script check" in said(imported(script() + instance())[0], Verdict.SAME)
+    assert (copy.find("track-check"), "defined later" in said(proposal, Verdict.TO_DO)) == (None, True)
+    assert "n1.conf:1: the script check is not imported" in said(imported(script() + instance())[0], Verdict.SAME)
     assert (
         parameters(script() + script(command="/bin/other") + instance(TRACKS))["track-check"]["script"] == "/bin/check"
     )
@@ -443,7 +443,7 @@ def test_the_vmac_of_another_instance_is_tracked_by_the_link_below_it():
 
 
 def test_an_address_on_two_interfaces_is_refused_and_twice_on_one_is_added_once():
-    with pytest.raises(NotImported, match=r"n1.conf:6: fe80::1 is on eth0 and on eth1"):
+    with pytest.raises(NotImported, match=r"n1.conf:6: fe80::1 is on both eth0 and eth1"):
         imported(instance(address="fe80::1/64\nfe80::1/64 dev eth1"))
     assert parameters(instance(address="192.0.2.10/24\n192.0.2.10/24 dev eth0")) == parameters(instance())
 
@@ -456,7 +456,7 @@ def test_the_first_advertised_address_decides_the_family():
 
 def test_a_sync_group_that_keepalived_ignored_is_named_and_costs_no_check():
     proposal, copy = imported(script("weight -5") + "vrrp_sync_group all { web }\n" + instance(TRACKS))
-    assert "ignored members outside of 'group { }'" in said(proposal, Verdict.DIFFERS)
+    assert "ignored members outside 'group { }'" in said(proposal, Verdict.DIFFERS)
     assert where(copy, {"n1": {"check": 0}, "n2": {"check": 1}}, "n1", "all") == "n2"
 
 
@@ -469,7 +469,11 @@ def test_preferences_are_counted_by_family_and_with_those_of_static_rules():
 @pytest.mark.parametrize(("command", "lacks"), [("test -e /run/up", 0), ("ls /run/up", 0), ("exit 1", 1), ("/no/x", 1)])
 def test_a_program_is_looked_for_in_the_path_even_where_the_shell_has_its_own(command, lacks):
     wanted = imported(CALLERS["check"](command))[0].requirements
-    own = {Requirement("localhost", each.test, each.otherwise) for each in wanted if "no program" in each.otherwise}
+    own = {
+        Requirement("localhost", each.test, each.otherwise)
+        for each in wanted
+        if "missing or not executable" in each.otherwise
+    }
     assert len(apply.unmet_requirements(list(own))) == lacks
 
 
@@ -479,7 +483,7 @@ def test_no_other_check_is_lost_for_the_word_keepalived_in_it():
         assert parameters(check(command))["track-check"]["script"] == command
     for command in ("pidof keepalived >/dev/null", "pgrep keepalived && exit 0 || exit 1"):
         assert "track-check" not in parameters(check(command))
-    with pytest.raises(NotImported, match=r"n1.conf:2: this check also looks for keepalived"):
+    with pytest.raises(NotImported, match=r"n1.conf:2: this check also tests whether keepalived"):
         imported(check("pgrep nginx && pgrep keepalived"))
 
 
@@ -523,14 +527,14 @@ def test_includes_are_looked_for_beside_the_copy(tmp_path):
         "c",
         "c",
     ]
-    with pytest.raises(NotImported, match="one names itself"):
+    with pytest.raises(NotImported, match="circular reference"):
         lines("include loop", main)
 
 
 def test_a_copy_says_that_what_it_includes_from_elsewhere_is_of_this_machine(tmp_path):
     (tmp_path / "priority").write_text("priority 150")
     proposal, _ = imported(instance(), instance(f"include {tmp_path}/priority"))
-    assert f"n2.conf:4: {tmp_path}/priority was read on this machine" in said(proposal, Verdict.TO_DO)
+    assert f"n2.conf:4: {tmp_path}/priority was read from this machine" in said(proposal, Verdict.TO_DO)
 
 
 WHOLE = "! für alle\n" + script("weight 2") + instance("priority 150", TRACKS, "notify /bin/tell")
@@ -551,25 +555,28 @@ def test_other_ways_to_save_a_file_give_the_same(data):
     ("texts", "cause"),
     [
         ([instance("priority high")], "n1.conf:4: 'priority high': expected a whole number from 1 to 255"),
-        ([instance("priority $P")], "n1.conf:4: .* no line defines that parameter"),
+        ([instance("priority $P")], "n1.conf:4: .* parameter in this line is not defined"),
         ([instance("priority {{ p }}")], "n1.conf:4: this is a template"),
-        ([instance("<<<<<<< HEAD")], "n1.conf:4: this is the mark of a conflict"),
-        ([instance("state BACKUP priority 7")], "n1.conf:4: .* expected 'priority' in a line of its own"),
-        ([instance('notify "/bin/x')], 'n1.conf:4: a " is not closed'),
+        ([instance("<<<<<<< HEAD")], "n1.conf:4: the line is an unresolved merge conflict marker"),
+        ([instance("state BACKUP priority 7")], "n1.conf:4: .* expected 'priority' on a separate line"),
+        ([instance('notify "/bin/x')], 'n1.conf:4: a closing " is missing'),
         ([instance(address="192.0.2.300")], "n1.conf:5: '192.0.2.300': expected an address"),
-        ([instance(address="192.0.2.1 192.0.2.2")], "n1.conf:5: .* one address a line"),
+        ([instance(address="192.0.2.1 192.0.2.2")], "n1.conf:5: .* one address per line"),
         ([instance("virtual_routes { via 10.0.0.1 }")], "n1.conf:4: .* expected a route"),
         ([instance()[:-2]], "n1.conf:1: the block of 'vrrp_instance web' is not closed"),
-        ([instance() + "}"], "n1.conf:8: a } that closes nothing"),
-        ([instance()[:-2] + instance(name="b") + "}"], "n1.conf:7: vrrp_instance stands inside another block"),
-        ([instance() + instance(name="b", number=2)], "n1.conf:8: b has 192.0.2.10, as web has"),
-        ([instance(), instance(address="192.0.2.11")], "n2.conf:1: web has 192.0.2.11, and in n1.conf:1 192.0.2.10"),
-        ([instance(), instance("use_vmac")], "n2.conf:1: use_vmac stands in only one"),
+        ([instance() + "}"], "n1.conf:8: unmatched }"),
+        ([instance()[:-2] + instance(name="b") + "}"], "n1.conf:7: vrrp_instance is inside another block"),
+        ([instance() + instance(name="b", number=2)], "n1.conf:8: b and web .* both use 192.0.2.10"),
+        (
+            [instance(), instance(address="192.0.2.11")],
+            "n2.conf:1: web has 192.0.2.11 here, but 192.0.2.10 in n1.conf:1",
+        ),
+        ([instance(), instance("use_vmac")], "n2.conf:1: use_vmac must be set both here and in"),
         (["net_namespace blue\n" + instance()], "n1.conf:1: net_namespace"),
         (["include gone.conf\n" + instance()], "n1.conf:1: include gone.conf: there is no file"),
-        (["global_defs {\n}\n"], "n1.conf: it has neither a vrrp_instance nor a virtual_server"),
-        (["$A=${A}${A}\n$A\n" + instance()], "n1.conf:2: with its parameters the line has more than"),
-        ([instance("notify /bin/é").encode("latin-1")], "n1.conf:4: this is no UTF-8 text"),
+        (["global_defs {\n}\n"], "n1.conf: the file has neither a vrrp_instance nor a virtual_server"),
+        (["$A=${A}${A}\n$A\n" + instance()], "n1.conf:2: the line has more than"),
+        ([instance("notify /bin/é").encode("latin-1")], "n1.conf:4: the line is not valid UTF-8"),
         (["primitive vip IPaddr2"], "n1.conf: expected a .*keepalived.conf"),
     ],
     ids=range(21),
@@ -645,7 +652,10 @@ def test_the_preview_changes_nothing_and_is_what_is_committed(files):
     path, command = files
     shown = run(path, f"{command} --dry-run")
     assert (shown.failed, shown.cib) == (False, cib())
-    assert re.search(r"(?s)# The same:.*prefers n2 \(150\).*# Differs:.*no VRRP.*did you mean 'priority'", shown.out)
+    assert re.search(
+        r"(?s)# Unchanged behaviour:.*prefers n2 \(150\).*# Differs:.*VRRP is not used.*did you mean 'priority'",
+        shown.out,
+    )
     assert not run(path, command).failed
     committed = run(path, "configure show").out
     path.write_text(cib())
@@ -658,7 +668,7 @@ def test_a_second_import_is_refused_and_another_file_gets_ids_of_its_own(files):
     before = run(path, command).cib
     again = run(path, command)
     assert (again.failed, again.cib) == (True, before)
-    assert "the resource ip-192.0.2.10 has 192.0.2.10 already" in again.err
+    assert "the resource ip-192.0.2.10 already uses 192.0.2.10" in again.err
     (path.parent / "c").write_text(instance(address="192.0.2.11"))
     found = resources(Document.from_bytes(run(path, f"configure import {path.parent}/c").cib.encode(), "cib"))
     assert [each.parameters["name"] for each in found if each.type == "track"] == ["link-eth0", "link-eth0-2"]
@@ -669,13 +679,17 @@ def test_fencing_is_switched_off_only_in_a_cluster_that_has_nothing_yet(files):
     assert "stonith-enabled=false" in run(path, f"{command} --dry-run").out
     run(path, "configure primitive power stonith:fence_ipmilan pcmk_host_list='n1 n2'", force=True)
     shown = run(path, f"{command} --dry-run").out
-    assert ("stonith-enabled" in shown, "is fenced before its addresses move" in shown) == (False, True)
+    assert ("stonith-enabled" in shown, "is fenced before its virtual IPs fail over" in shown) == (False, True)
 
 
 def test_pending_changes_are_neither_committed_nor_dropped(files):
     path, command = files
     ran = run(path, "configure", "property maintenance-mode=true", command.removeprefix("configure "), "diff")
-    assert ("others are pending" in ran.err, "maintenance-mode" in ran.out, "IPaddr2" in ran.cib) == (True, True, False)
+    assert ("changes are pending" in ran.err, "maintenance-mode" in ran.out, "IPaddr2" in ran.cib) == (
+        True,
+        True,
+        False,
+    )
 
 
 def test_the_preview_shows_what_sudo_is_to_allow_and_no_password() -> None:

@@ -98,16 +98,16 @@ def test_each_kind_is_foretold(document, kind):
 @pytest.mark.parametrize(
     ("given", "said"),
     [
-        ({"state": replace(STATE, all_know=())}, "not all members are of a version"),
+        ({"state": replace(STATE, all_know=())}, "some members run a version"),
         ({"state": replace(STATE, quorate=False)}, "no DC with quorum"),
-        ({"state": replace(STATE, idle=False)}, "at work"),
-        ({"test": replace(GOOD, out_of_reach=["n2"])}, "nothing can fence n2"),
+        ({"state": replace(STATE, idle=False)}, "the cluster is busy"),
+        ({"test": replace(GOOD, out_of_reach=["n2"])}, "no device can fence n2"),
         ({"test": replace(GOOD, answers={"n1": (DeviceAnswer("pdu", "", False, "no", 1),)})}, "pdu does not answer"),
         ({"change": set_node_attribute("n2", "standby", "on")}, "a would stay down"),
-        ({"test": replace(GOOD, unasked={"n1": "no answer"})}, "n1 asked no device"),
+        ({"test": replace(GOOD, unasked={"n1": "no answer"})}, "n1 could not test the"),
         ({"change": set_node_attribute("n1", "maintenance", "on")}, "n1 is in maintenance"),
-        ({"change": set_transient_attribute("n1", "standby", "off")}, "a standby would not count"),
-        ({"change": set_transient_attribute("n2", "shutdown", "1")}, "n2 is missing"),
+        ({"change": set_transient_attribute("n1", "standby", "off")}, "standby would have no effect"),
+        ({"change": set_transient_attribute("n2", "shutdown", "1")}, "n2 is not online"),
     ],
 )
 def test_what_speaks_against_it(document, given, said):
@@ -136,7 +136,7 @@ def test_replicas_have_to_be_in_step(data, objects):
 
 
 def test_only_another_member_can_be_stopped(document):
-    assert "the node where you are" in unsupported(document, "stop", "n1", "n1")
+    assert "n1 is the local node" in unsupported(document, "stop", "n1", "n1")
     assert "only --move" in unsupported(document, "reset", "far", "n1")
     assert unsupported(document, "stop", "n1", "n2") == unsupported(document, "move", "n1", "n1") == ""
 
@@ -166,8 +166,8 @@ def test_a_move_goes_out_and_back_and_is_reported_beside_what_was_foretold(docum
     ready = readiness(document, STATE, Evidence(), GOOD, MARK)
     plan = report.Plan(MARK, "shop", "0.1.2", ready, RejoinPlan(""), client_probes.ProbePlan((), {"a": "why"}), ())
     text = "\n".join(report.lines(report.report(plan, course, [], [], "", 9000)))
-    assert text.startswith("Drill --move n1: passed, but not as foretold\n  a came up on n3, not on n2\n")
-    assert "Not asked as a client does:\n  a: why" in text
+    assert text.startswith("Drill --move n1: passed, but not as foretold\n  a started on n3 instead of n2\n")
+    assert "Services without a client check:\n  a: why" in text
 
 
 def test_a_node_is_reset_once_and_started_over_ssh():
@@ -194,7 +194,7 @@ def test_what_does_not_answer_is_waited_for_and_what_has_failed_is_not():
     course, silent = DrillStateMachine(MARK, 0, 0), replace(THERE, silent=("10.0.0.5 port 80",))
     assert play(course, silent, silent, silent) == [[], [], []]
     assert course.step(silent, SETTLE_MS + PATIENCE_MS) == [Act.RELEASE]
-    assert course.troubles == ["no answer without n1: 10.0.0.5 port 80"]
+    assert course.troubles == ["client checks failing without n1: 10.0.0.5 port 80"]
     failed = replace(THERE, places={"a": ()}, mishaps=("start of a failed",))
     assert play(DrillStateMachine(MARK, 0, 0), failed, failed)[-1] == [Act.RELEASE]
 
@@ -203,7 +203,7 @@ def test_a_node_that_stays_away_is_not_waited_for_without_end():
     course = DrillStateMachine(replace(MARK, kind="stop"), 0, 0)
     play(course, HERE, GONE, GONE)
     assert course.step(replace(GONE, is_held=False), 10_000 + RETURN_MS) == [Act.ERASE]
-    assert course.troubles == ["n1 did not come back within 15 min"]
+    assert course.troubles == ["n1 did not rejoin within 15 min"]
 
 
 def undone(watch, seen, now):
@@ -270,7 +270,7 @@ def test_what_does_not_answer_before_is_not_asked():
     assert left == client_probes.ProbePlan(
         (good,), {"b": f"{bad.text} did not answer before the drill (connection refused)"}
     )
-    assert wrong == ["'exit 3' fails already (exit code 3)"]
+    assert wrong == ["the check 'exit 3' already fails before the drill (exit code 3)"]
 
 
 def test_a_gap_has_two_bounds():

@@ -61,7 +61,7 @@ def test_what_was_stopped_is_started_though_waiting_failed(file: Path) -> None:
 def test_what_the_cluster_leaves_alone_is_not_restarted(file: Path) -> None:
     cluster = Cluster(file)
     file.write_text(TWO_NODES.replace('<nvpair id="o2"', f'{MAINTENANCE}<nvpair id="o2"'))
-    with pytest.raises(ActionError, match="the cluster is in maintenance until 'crm maintenance off'"):
+    with pytest.raises(ActionError, match="the cluster is in maintenance until you run 'crm maintenance off'"):
         restart(cluster, ["db"], lambda told: None)
     assert cluster.waits == []
 
@@ -70,7 +70,7 @@ def test_the_maintenance_of_a_node_is_ended_there(file: Path) -> None:
     node, attribute = '<node id="alpha" uname="alpha"', '<nvpair id="m" name="maintenance" value="true"/>'
     resting = f'{node}><instance_attributes id="n">{attribute}</instance_attributes></node>'
     file.write_text(TWO_NODES.replace(f"{node}/>", resting))
-    with pytest.raises(ActionError, match="its node alpha is in maintenance until 'crm node ready alpha'"):
+    with pytest.raises(ActionError, match="its node alpha is in maintenance until you run 'crm node ready alpha'"):
         restart(Cluster(file), ["web"], lambda told: None)
 
 

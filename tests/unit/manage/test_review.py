@@ -47,5 +47,5 @@ def test_who_sets_something_without_effect_is_told_once(copy: WorkingCopy, line:
     copy.enter(line)
     (report,) = problems(copy, since_base=True)
     assert report.severity == "warning"
-    assert f"{name} is accepted, and without effect here: " in report.text
+    assert f"{name} is accepted but has no effect: " in report.text
     assert problems(WorkingCopy(copy.cib), since_base=True) == []

@@ -32,9 +32,9 @@ def test_the_first_line_is_the_answer_and_every_constraint_is_told_with_what_it_
         "r runs on n2 because it has its highest score there (50, n1: -20): +50 location near.",
         "  n1: score -20",
         "    Not usable: its score there is below zero (-20)",
-        "      To change it: Raise one of the contributions above zero",
+        "      To change it: Change the constraints so that its total score is not negative",
         "    -20 location away -> -20",
-        "  n2: score 50 (chosen, it is there now)",
+        "  n2: score 50 (chosen, current node)",
         "    +50 location near -> 50",
     ]
 
@@ -65,14 +65,14 @@ def test_a_node_that_can_run_nothing_says_why_and_what_to_do(state: str, why: st
     ("situation", "outcome"),
     [
         ("history n1 r start 0", "r runs on n1 because"),
-        ("history n1 r start 0\nlocation l r -INFINITY n1", "r moves from n1 to n2 because location constraint l"),
-        ("history n1 r start 0\noption stop-all-resources=true", "r is stopped on n1 because stop-all-resources"),
+        ("history n1 r start 0\nlocation l r -INFINITY n1", "r will move from n1 to n2 because location constraint l"),
+        ("history n1 r start 0\noption stop-all-resources=true", "r will stop on n1 because stop-all-resources"),
         ("option stop-all-resources=true", "r is stopped because stop-all-resources is true."),
         (
             "defaults rsc is-managed=false\nhistory n1 r start 0",
             "r is left as it is on n1 because is-managed is false.",
         ),
-        ("quorum no", "r is stopped: it can't start on n1 because the cluster has no quorum."),
+        ("quorum no", "r is stopped: it cannot start on n1 because the cluster has no quorum."),
     ],
 )
 def test_the_first_line_says_what_becomes_of_it(situation: str, outcome: str) -> None:
@@ -81,10 +81,10 @@ def test_the_first_line_says_what_becomes_of_it(situation: str, outcome: str) ->
 
 def test_all_parts_of_a_group_or_clone_are_told() -> None:
     lines = explained("primitive s ocf:heartbeat:Dummy\ngroup g r s", "g")
-    assert lines[0] == "g is placed so: n1: r, s"
-    assert "s is started on n1 because it follows r in group g." in lines
+    assert lines[0] == "g is placed on n1: r, s"
+    assert "s will start on n1 because it follows r in group g." in lines
     lines = explained("primitive s ocf:heartbeat:Dummy\nclone c s", "s")
-    assert lines[0] == "s is placed so: n2: s:0; n1: s:1"
+    assert lines[0] == "s is placed on n2: s:0; n1: s:1"
 
 
 def test_what_is_not_there_is_told_with_what_is_meant_perhaps() -> None:
@@ -98,7 +98,7 @@ def test_the_tool_explains_after_the_summary_or_quietly_alone(
     tmp_path: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab = new_lab(tmp_path, capsys, monkeypatch)
-    answer = "a is started on n1 because n1 and n2 are equally good, and n1 comes first in the order of names."
+    answer = "a will start on n1 because n1 and n2 have the same score, and n1 sorts first by name."
     assert lab.run("--run", "--explain", "a", "n1").part("Explanation:")[0] == answer
     assert lab.run("--explain=a", "n1").out.startswith(answer)
     assert lab.run("-Q", "--explain=a", "n1").out.startswith(answer)

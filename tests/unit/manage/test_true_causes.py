@@ -45,7 +45,7 @@ def test_a_device_is_heard_out(output, said):
 
 
 def test_who_did_not_hear_whom():
-    assert unheard("n3", [("n3", "n1"), ("n3", "n2"), ("n4", "n5")]) == "n3 did not hear n1 and n2"
+    assert unheard("n3", [("n3", "n1"), ("n3", "n2"), ("n4", "n5")]) == "n3 received no heartbeats from n1 and n2"
     assert unheard("n3", []) == ""
 
 

@@ -118,8 +118,8 @@ def test_a_device_may_be_named_by_a_tag_in_the_ways_of_mount(device: str, tag: t
 @pytest.mark.parametrize(
     ("parameters", "reason"),
     [
-        ({"directory": "srv"}, "parameter directory: 'srv' is no absolute path"),
-        ({"run_fsck": "maybe"}, "parameter run_fsck: 'maybe' is none of auto, force, no"),
+        ({"directory": "srv"}, "parameter directory: 'srv' is not an absolute path"),
+        ({"run_fsck": "maybe"}, "parameter run_fsck: 'maybe' is not one of auto, force, no"),
         ({"force_unmount": "gently"}, "parameter force_unmount: 'gently' is not a boolean"),
         ({"fstype": ""}, "parameter fstype is required"),
     ],

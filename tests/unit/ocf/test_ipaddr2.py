@@ -16,10 +16,10 @@ from tests.unit.ocf.call import call
 @pytest.mark.parametrize(
     ("parameters", "reason"),
     [
-        ({"ip": "10.0.0.256"}, "parameter ip: '10.0.0.256' is no IPv4 or IPv6 address"),
-        ({"ip": "10.0.0.1", "cidr_netmask": "33"}, "'33' is no prefix length from 1 to 32"),
-        ({"ip": "10.0.0.1", "cidr_netmask": "255.0.255.0"}, "'255.0.255.0' is no prefix length"),
-        ({"ip": "fd00::1", "cidr_netmask": "255.255.0.0"}, "is no prefix length from 1 to 128"),
+        ({"ip": "10.0.0.256"}, "parameter ip: '10.0.0.256' is not an IPv4 or IPv6 address"),
+        ({"ip": "10.0.0.1", "cidr_netmask": "33"}, "'33' is not a prefix length from 1 to 32"),
+        ({"ip": "10.0.0.1", "cidr_netmask": "255.0.255.0"}, "'255.0.255.0' is not a prefix length"),
+        ({"ip": "fd00::1", "cidr_netmask": "255.255.0.0"}, "is not a prefix length from 1 to 128"),
         ({"ip": "10.0.0.1", "arp_count": "x"}, "parameter arp_count: 'x' is not a whole number"),
         ({"nic": "eth0"}, "parameter ip is required"),
     ],
@@ -86,4 +86,7 @@ def test_a_dump_during_which_something_changed_is_asked_for_again(monkeypatch: p
 def test_tables_that_never_rest_are_an_error_and_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ocf.lib.netlink.socket.socket", Answers(*[(0x10, [])] * 100))
     said = call(IPaddr2.AGENT, "monitor", {"ip": "10.0.0.9"})
-    assert (said.code, said.errors) == (Exit.GENERIC, "ocf-exit-reason:the kernel's tables change all the time\n")
+    assert (said.code, said.errors) == (
+        Exit.GENERIC,
+        "ocf-exit-reason:netlink dump was repeatedly interrupted by network changes\n",
+    )

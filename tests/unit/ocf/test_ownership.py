@@ -158,7 +158,7 @@ def test_invalid_resource_keeps_the_nfs_server(monkeypatch, tmp_path):
     monkeypatch.setattr(nfsserver, "_RUNTIME", tmp_path)
     monkeypatch.setattr(nfsserver, "_is_installed", lambda: True)
     monkeypatch.setattr(nfsserver, "read_mounts", list)
-    monkeypatch.setattr(nfsserver, "nfs_clients", Mock())
+    monkeypatch.setattr(nfsserver, "nfs_lock_recovery", Mock())
     monkeypatch.setattr(nfsserver, "_stop_units", stop := Mock())
     assert call(nfsserver.AGENT, "stop", {"nfs_shared_infodir": "relative"}).code == Exit.OK
     stop.assert_not_called()

@@ -26,7 +26,7 @@ def test_a_recurring_monitor_says_why_it_fails_and_a_probe_does_not(tmp_path: Pa
     parameters = {"state": str(tmp_path / "state")}
     names = {"OCF_RESKEY_CRM_meta_name": "monitor"}
     said = call(Dummy.AGENT, "monitor", parameters, OCF_RESKEY_CRM_meta_interval="10000", **names)
-    assert (said.code, said.errors) == (Exit.NOT_RUNNING, "ocf-exit-reason:the state file is gone\n")
+    assert (said.code, said.errors) == (Exit.NOT_RUNNING, "ocf-exit-reason:the state file no longer exists\n")
     assert call(Dummy.AGENT, "monitor", parameters, OCF_RESKEY_CRM_meta_interval="0", **names).errors == ""
 
 

@@ -9,12 +9,12 @@ import pengine
 
 _COUNTED = {"flags", "node", "task"}
 _BEFORE_ANYTHING_IS_CONCLUDED = {
-    ("actions.py", "_create"): {"flags", "node"},
-    ("actions.py", "change_task"): {"task"},
+    ("action_creation.py", "_create"): {"flags", "node"},
+    ("action_creation.py", "change_task"): {"task"},
 }
 """Where an action's fields are set by hand: while it is made, and where the change is counted at the end."""
 
-_SOURCES = sorted(path for path in Path(pengine.__file__).parent.rglob("*.py") if path.name != "action.py")
+_SOURCES = sorted(path for path in Path(pengine.__file__).parent.rglob("*.py") if path.name != "action_types.py")
 
 
 @pytest.mark.parametrize("path", _SOURCES, ids=lambda path: path.stem)

@@ -82,7 +82,7 @@ def test_the_list_of_classes_is_that_of_the_executor(tmp_path: Path) -> None:
     finder = AgentFinder(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path), tmp_path, {})
     with pytest.raises(AgentNotFound) as refused:
         finder.prepare(Operation("x", AgentName("nagios", "", "x"), "start", 0, 1000, {}))
-    assert str(refused.value).endswith(f"supported are {', '.join(RUN)}")
+    assert str(refused.value).endswith(f"Use one of {', '.join(RUN)}")
     assert not any(why_not_run(standard) for standard in RUN)
 
 
@@ -98,9 +98,9 @@ def test_what_needs_it_does_not_start_and_is_told_why() -> None:
     constraints = colocation("a", "rem") + colocation("b", "a") + order("rem", "c") + order("rem", "d", "Optional")
     outcome = decided(UPSTART + dummy("a", "b", "c", "d"), constraints)
     assert {text.split("_")[0] for text in orders(outcome) if "_start_" in text} == {"d"}
-    assert "a can't run: it must be with rem, which is not run" in outcome.notes
-    assert "b can't run: it must be with a, which is not run" in outcome.notes
-    assert any(note.startswith("c can't start") and "rem" in note for note in outcome.notes)
+    assert "a cannot run: it is colocated with rem, which needs an unsupported agent class" in outcome.notes
+    assert "b cannot run: it is colocated with a, which needs an unsupported agent class" in outcome.notes
+    assert any(note.startswith("c cannot start") and "rem" in note for note in outcome.notes)
 
 
 def test_what_an_earlier_version_left_of_a_deleted_one_leads_to_nothing() -> None:
@@ -139,4 +139,4 @@ def test_the_worker_of_a_cluster_leaves_it_alone() -> None:
     assert answer is not None
     reply = wire.decode_reply(answer)
     assert isinstance(reply, wire.Outcome)
-    assert reply.notes == ("rem is not run: Pacekeeper does not run class upstart",)
+    assert reply.notes == ("rem is not run: Pacekeeper does not support the resource class upstart",)

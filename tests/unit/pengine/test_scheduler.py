@@ -227,7 +227,7 @@ def test_a_resource_whose_name_is_taken_is_ignored_and_told() -> None:
     twin.set("id", "r")
     outcome = schedule(unpack_element(root), now)
     assert list(outcome.placements) == ["r"]
-    assert "resource r is ignored: there is one of that name already" in outcome.notes
+    assert "resource r is ignored: another resource has the same id" in outcome.notes
 
 
 def test_a_connection_that_was_removed_may_have_the_name_of_a_group() -> None:
@@ -253,7 +253,7 @@ def test_a_bundle_of_whose_parts_one_exists_already_is_ignored_and_told() -> Non
     etree.SubElement(etree.SubElement(resources, "bundle", id="b"), "podman", image="i")
     outcome = schedule(unpack_element(root), now)
     assert list(outcome.placements) == ["b-podman-0"]
-    assert "bundle b is ignored: the name of its part b-podman-0 is taken" in outcome.notes
+    assert "bundle b is ignored: its implicit resource id b-podman-0 is already in use" in outcome.notes
 
 
 def test_parameters_whose_names_no_attribute_can_have_go_into_elements_of_the_graph() -> None:

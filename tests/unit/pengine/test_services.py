@@ -37,4 +37,4 @@ def test_a_controller_that_has_begun_anew_does_not_know_what_the_others_do() -> 
         state.getparent().remove(state)
     service = told(root)
     assert service.state == "unknown"
-    assert "n2 and n3 may go on" in service.cause
+    assert "n2 and n3 may be running resources" in service.cause

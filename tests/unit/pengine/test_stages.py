@@ -12,32 +12,32 @@ import pengine
 
 SOURCES = Path(pengine.__file__).parent
 OWNERS = {
-    "settings": {"run.resources", "run.bundles"},
+    "settings": {"working_set.resources", "working_set.bundles"},
     "found": {"status"},
     "placement": {"placement"},
-    "work": {"transition", "resting", "run.actions", "run.action"},
+    "work": {"transition", "incremental", "working_set.action_creation", "working_set.action_types"},
 }
 """By value of a resource the rooms, or modules, that write it."""
 ROLE = "placement.next_role"
 """The role that it shall have: what is configured, then what its status leaves possible, then what is chosen."""
 EXCEPTIONS = {
-    "run.resources": {ROLE, "placement.allowed", "placement.in_order"},
-    "run.bundles": {"placement.exclusive_discovery"},
-    "run.actions": {ROLE, "found.failed", "found.stop_if_failed"},
-    "run.working": {"work.parts"},
+    "working_set.resources": {ROLE, "placement.allowed", "placement.in_order"},
+    "working_set.bundles": {"placement.exclusive_discovery"},
+    "working_set.action_creation": {ROLE, "found.failed", "found.stop_if_failed"},
+    "working_set.cluster_model": {"work.parts"},
     "status.failcounts": {"settings.failure_timeout_ms"},
-    "status.history": {ROLE},
+    "status.operation_history": {ROLE},
     "status.migration_history": {"settings.allow_migrate"},
     "status.operation_result": {ROLE},
     "status.resource_state": {ROLE},
-    "status.section": {ROLE},
+    "status.status_reader": {ROLE},
     "placement.assignment": {"found.orig_role"},
     "placement.locations": {"found.lock_node", "found.lock_time"},
     "placement.promotion": {"found.orig_role"},
     "placement.tickets": {"found.blocked"},
-    "transition.config_check": {"found.start_pending"},
+    "transition.configuration_changes": {"found.start_pending"},
     "transition.resource_actions": {ROLE, "found.migration_source", "found.migration_target"},
-    "resting.resources": {ROLE},
+    "incremental.resources_in_desired_state": {ROLE},
 }
 """By module what it writes of another stage's."""
 CHANGES = {"append", "extend", "insert", "remove", "clear", "update", "setdefault", "pop", "sort", "add"}

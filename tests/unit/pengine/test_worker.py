@@ -97,7 +97,7 @@ def test_nothing_is_decided_on_a_document_that_is_older_than_the_askers() -> Non
     before = document(TEXT)
     asked = Schedule(1, NOW, version=(0, 1, 2))
     (refused,) = ask(Worker(), LoadDocument(before), *status_patches(before, 1), asked)
-    assert refused == Refused(1, "the document is at version 0.1.1, the decision is wanted for 0.1.2")
+    assert refused == Refused(1, "the scheduler has CIB version 0.1.1, but version 0.1.2 was requested")
     (answer,) = ask(Worker(), LoadDocument(before), *status_patches(before, 2), asked)
     assert isinstance(answer, Outcome)
 
@@ -115,7 +115,7 @@ def test_nothing_is_decided_on_a_configuration_that_patches_made_another_one_tha
     assert isinstance(ask(Worker(), LoadDocument(before), patch, asked)[0], Outcome)
     other = changed("node n1 standby=off")[1]
     (refused,) = ask(Worker(), LoadDocument(before), other, asked)
-    assert refused == Refused(1, "the configuration at version 0.2.0 is another one than the asker's")
+    assert refused == Refused(1, "the scheduler's configuration at version 0.2.0 differs from the controller's")
 
 
 def test_a_patch_that_the_loaded_document_contains_already_changes_nothing() -> None:
@@ -127,14 +127,14 @@ def test_a_patch_that_the_loaded_document_contains_already_changes_nothing() -> 
 
 
 def test_without_a_document_there_is_a_refusal_with_the_reason() -> None:
-    assert ask(Worker(), Schedule(3, NOW)) == [Refused(3, "no document has been loaded")]
+    assert ask(Worker(), Schedule(3, NOW)) == [Refused(3, "no CIB has been loaded")]
 
 
 def test_a_document_that_is_no_xml_is_refused_until_a_good_one_comes() -> None:
     worker = Worker()
     first, second = ask(worker, LoadDocument(b"<cib"), Schedule(1, NOW), Schedule(2, NOW))
     assert isinstance(first, Refused)
-    assert "the document" in first.reason
+    assert "cannot load the CIB" in first.reason
     assert isinstance(second, Refused)
     (third,) = ask(worker, LoadDocument(document(TEXT)), Schedule(3, NOW))
     assert isinstance(third, Outcome)
@@ -185,4 +185,4 @@ def test_the_process_refuses_what_is_not_its_protocol() -> None:
         [sys.executable, "-m", "pengine"], input=encode_frame(b"hello"), capture_output=True, timeout=60, check=False
     )
     assert done.returncode == 76
-    assert b"not a request" in done.stderr
+    assert b"invalid scheduler request" in done.stderr

@@ -39,7 +39,7 @@ def cluster(tmp_path, monkeypatch):
         ("set quorum.provider ''", "would not start"),
         ("del-node n2", "n2 is online"),
         ("set nodelist.node.nodeid 9 1", "nodeid changed"),
-        ("set totem.token 300", "pauses for 1600ms"),
+        ("set totem.token 300", "stalls for 1600ms"),
         ("set totem.consensus 3600", "less than 1.2 times"),
         ("set totem.token 9000", "watchdog fencing of n1"),
     ],

@@ -47,7 +47,7 @@ def test_an_id_is_above_all_that_were_given():
     ("name", "addresses", "told"),
     [
         ("n1", {0: "a", 1: "b"}, "already"),
-        ("n2", {0: "a", 1: "fd00:0::1"}, "address of n1"),
+        ("n2", {0: "a", 1: "fd00:0::1"}, "already used by n1"),
         ("n2", {0: "a"}, "2 links"),
     ],
 )

@@ -100,7 +100,7 @@ def test_a_member_goes_only_where_the_others_keep_quorum(members):
 def test_corosync_is_not_told_unless_all_have_written(members):
     cluster = members(2, 2)
     cluster.problem = "its disk is full"
-    with pytest.raises(Failure, match="not every member"):
+    with pytest.raises(Failure, match="some members rejected the change"):
         Rollout(cluster).change(lambda text: added(text, 3))
     assert "reload" not in cluster.done
 
@@ -108,7 +108,7 @@ def test_corosync_is_not_told_unless_all_have_written(members):
 def test_a_corosync_that_would_keep_its_files_stops_a_change(members):
     cluster = members(3, 2)
     cluster.tell("n1", ring=("n1", "n2", "n3"))
-    with pytest.raises(Failure, match="on n3 Corosync runs without Pacekeeper"):
+    with pytest.raises(Failure, match="Corosync is running without Pacekeeper on n3"):
         Rollout(cluster).rotate_key()
 
 
@@ -124,7 +124,7 @@ def test_while_the_key_changes_a_node_asks_at_once_for_what_it_has_missed(member
 def test_another_cipher_is_not_put_in_force_along_with_something_else(members):
     cluster = members(2, 2)
     cluster.tell("n1", not_in_force=("totem.crypto_cipher",))
-    with pytest.raises(Failure, match="may lose a node"):
+    with pytest.raises(Failure, match="may cause the loss of a node"):
         Rollout(cluster).change(lambda text: added(text, 3))
 
 
@@ -143,11 +143,11 @@ def test_a_node_moves_by_being_unlisted_for_a_moment(members):
         ({}, ""),
         ({"conf": b"other"}, "corosync.conf differs between n1, n2 and n3"),
         ({"key": b"other"}, "key file differs between n1, n2 and n3"),
-        ({"not_in_force": ("totem.token",)}, "on n3 goes on without that: totem.token"),
-        ({"is_encrypted": False}, "does not encrypt"),
-        ({"ring": ("n4",)}, "on n4 Corosync runs without Pacekeeper"),
-        ({"device": "stopped"}, "does not run on n3"),
-        ({"device": "withholds"}, "is not reached from n3"),
+        ({"not_in_force": ("totem.token",)}, "not applied on n3: totem.token"),
+        ({"is_encrypted": False}, "is not encrypted"),
+        ({"ring": ("n4",)}, "Corosync is running without Pacekeeper on n4"),
+        ({"device": "stopped"}, "is not running on n3"),
+        ({"device": "withholds"}, "is unreachable from n3"),
         ({"trouble": "it stands still", "conf": b""}, "n3: it stands still"),
     ],
 )

@@ -76,10 +76,10 @@ def test_options_answer_everything(init: Init) -> None:
 @pytest.mark.parametrize(
     ("options", "why"),
     [
-        ("-y", "say which one the nodes share"),
-        ("-y -i eth7", "there is no network 'eth7' here"),
-        ("-y -i eth0 -i 10.0.0.1", "named twice"),
-        ("-y -i eth0 -n a/b", "can't be the name of a cluster"),
+        ("-y", "use -i to select the one that the nodes share"),
+        ("-y -i eth7", "this machine has no network 'eth7'"),
+        ("-y -i eth0 -i 10.0.0.1", "given twice"),
+        ("-y -i eth0 -n a/b", "invalid cluster name"),
         ("-y -i", "-i needs a value"),
         ("-y --valid 0", "expected a whole number from 1 to 1440 minutes"),
         ("everything", "unknown option 'everything'"),
@@ -96,5 +96,5 @@ def test_a_cluster_that_is_there_is_begun_anew_only_when_that_is_said(init: Init
     (tmp_path / "CONFIG/ha.cf").touch()
     begun, said = init("-y -i eth0")
     assert begun == []
-    assert "-F puts its files away and begins anew" in said
+    assert "-F to move its files aside and create a new cluster" in said
     assert init("-F -i eth0")[0] == [("hacluster", ["eth0"])]

@@ -10,10 +10,10 @@ SECRET, WRONG = b"right", b"wrong"
 def test_a_token_lets_one_node_in_once() -> None:
     invitation = Invitation(SECRET, until=100)
     assert invitation.begin_attempt(SECRET, "n2", 1) == ""
-    assert "n2 is joining" in invitation.begin_attempt(SECRET, "n3", 2)
+    assert "n2 is currently joining" in invitation.begin_attempt(SECRET, "n3", 2)
     invitation.admit()
     invitation.end_attempt(is_member=True)
-    assert "was used by n2" in invitation.begin_attempt(SECRET, "n3", 3)
+    assert "was already used by n2" in invitation.begin_attempt(SECRET, "n3", 3)
     assert invitation.ended(3) == "n2 has joined"
 
 
@@ -24,7 +24,7 @@ def test_a_join_that_was_interrupted_can_be_begun_again_by_the_same_node_alone()
     assert invitation.begin_attempt(SECRET, "n2", 1) == ""
     invitation.admit()
     invitation.end_attempt(is_member=False)
-    assert "is for the node n2" in invitation.begin_attempt(SECRET, "n3", 2)
+    assert "is for node n2" in invitation.begin_attempt(SECRET, "n3", 2)
     assert invitation.begin_attempt(SECRET, "n2", 2) == ""
 
 
@@ -33,8 +33,8 @@ def test_nobody_comes_in_after_the_time_and_who_is_inside_may_finish() -> None:
     assert invitation.begin_attempt(SECRET, "n2", 99) == ""
     assert invitation.ended(101) == ""
     invitation.end_attempt(is_member=False)
-    assert invitation.ended(101) == "its time is over"
-    assert "no more valid" in invitation.begin_attempt(SECRET, "n2", 101)
+    assert invitation.ended(101) == "it expired or was withdrawn"
+    assert "no longer valid" in invitation.begin_attempt(SECRET, "n2", 101)
 
 
 def test_guessing_ends_the_invitation() -> None:
@@ -43,12 +43,12 @@ def test_guessing_ends_the_invitation() -> None:
         assert not invitation.ended(1)
         assert "wrong" in invitation.begin_attempt(WRONG, "n2", 1)
     assert "wrong tokens" in invitation.ended(1)
-    assert "no more valid" in invitation.begin_attempt(SECRET, "n2", 1)
+    assert "no longer valid" in invitation.begin_attempt(SECRET, "n2", 1)
 
 
 def test_an_invitation_for_a_name_is_for_no_other() -> None:
     invitation = Invitation(SECRET, until=100, name="n2")
-    assert "is for the node n2, and this machine is called n3" in invitation.begin_attempt(SECRET, "n3", 1)
+    assert "is for node n2, but this machine is named n3" in invitation.begin_attempt(SECRET, "n3", 1)
     assert invitation.begin_attempt(SECRET, "n2", 1) == ""
 
 

@@ -62,8 +62,8 @@ def test_zones_get_the_new_machines_names_too() -> None:
 def test_a_name_is_wrong_only_in_a_family_of_which_the_nodes_address_is_known() -> None:
     assert not list(about_resolving("a", "b", ["fd00::2"], ["10.0.0.2", "fe80::2"]))
     (finding,) = about_resolving("a", "b", ["10.0.0.2", "fd00::3"], ["fe80::2", "fd00::2"])
-    assert finding.text == "on a the name b leads to fd00::3, and that is not b"
-    assert finding.remedy == "put 'fd00::2 b' into /etc/hosts on a"
+    assert finding.text == "on a, the name b resolves to fd00::3, which does not belong to b"
+    assert finding.remedy == "add 'fd00::2 b' to /etc/hosts on a, and remove any wrong entry"
 
 
 @pytest.mark.parametrize(
@@ -92,5 +92,5 @@ def test_a_version_that_knows_only_ipv4_is_told_why_it_cannot_join(tmp_path: Pat
     side = member_admission.MemberAdmission(NodeDirectories(*[tmp_path] * 4))
     monkeypatch.setattr(side, "links", lambda: [offer("fd00::1")])
     monkeypatch.setattr(side, "settled_members", dict)
-    with pytest.raises(Failure, match="the cluster has a link of IPv6, and the version on n2 knows only IPv4"):
+    with pytest.raises(Failure, match="has an IPv6 link, but the Pacekeeper version on n2 supports only IPv4"):
         side.welcome(Machine("n2", "0.1.0", 0, ()), b"")

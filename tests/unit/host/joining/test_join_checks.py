@@ -43,8 +43,8 @@ def test_clocks_that_differ_by_more_than_the_way_explains() -> None:
 
 def test_a_name_that_leads_elsewhere() -> None:
     (finding,) = about_resolving("n1", "n2", ["10.0.0.9"], ["10.0.0.2"])
-    assert finding.text == "on n1 the name n2 leads to 10.0.0.9, and that is not n2"
-    assert finding.remedy == "put '10.0.0.2 n2' into /etc/hosts on n1"
+    assert finding.text == "on n1, the name n2 resolves to 10.0.0.9, which does not belong to n2"
+    assert finding.remedy == "add '10.0.0.2 n2' to /etc/hosts on n1, and remove any wrong entry"
 
 
 def test_another_version_is_told_and_does_not_refuse() -> None:
@@ -55,12 +55,12 @@ def test_another_version_is_told_and_does_not_refuse() -> None:
 def test_a_firewall_is_named_with_its_machine_and_port() -> None:
     texts = [f"{each.text}: {each.remedy}" for each in about_paths("n2", "n1", [LINK], [NOTHING], [ALL], [1500])]
     assert texts == [
-        "datagrams from n1 do not reach n2 on UDP port 694, ucast eth0 of n1 (10.0.0.1): "
+        "packets from n1 do not reach n2 on UDP port 694, ucast eth0 of n1 (10.0.0.1): "
         "open UDP port 694 in the firewall of n2",
-        "n2 can't connect to TCP port 694 of n1, ucast eth0 of n1 (10.0.0.1): open TCP port 694 in the firewall of n1",
+        "n2 cannot connect to TCP port 694 of n1, ucast eth0 of n1 (10.0.0.1): open TCP port 694 in the firewall of n1",
     ]
     (both,) = about_paths("n2", "n1", [LINK], [NOTHING], [NOTHING], [1500])
-    assert both.remedy == "open UDP and TCP port 694 in the firewalls of both"
+    assert both.remedy == "open UDP and TCP port 694 in the firewalls of both machines"
 
 
 def test_an_mtu_that_the_network_does_not_carry() -> None:

@@ -14,8 +14,8 @@ from tests.unit.crmsh.shell import run
 @pytest.mark.parametrize(
     ("line", "node", "why"),
     [
-        ("cluster leave beta", "alpha", "'beta' is not understood: expected -y or -F; it is about this node alone"),
-        ("cluster leave", "alpha", "nothing was done: say yes, or use -y"),
+        ("cluster leave beta", "alpha", "'beta': expected -y or -F; the command removes only the local node"),
+        ("cluster leave", "alpha", "nothing was done: confirm at the prompt, or use -y"),
         ("cluster address 10.0.0.1 everywhere/", "alpha", "expected an IPv4 address"),
     ],
 )
@@ -35,4 +35,4 @@ def test_the_only_node_does_not_leave(tmp_path: Path, monkeypatch: pytest.Monkey
     monkeypatch.setattr(cluster_leave, "own_name", lambda backend: "alpha")
     cib = tmp_path / "cib.xml"
     cib.write_text(TWO_NODES.replace('<node id="beta" uname="beta"/>', ""))
-    assert "alpha is the only node: 'crm cluster stop' ends the cluster" in run(cib, "cluster leave -y").err
+    assert "alpha is the only node and cannot leave: run 'crm cluster stop'" in run(cib, "cluster leave -y").err

@@ -81,4 +81,4 @@ def test_what_is_no_message_harms_nobody(opened: Open) -> None:
 
 
 def test_a_gate_whose_time_is_over_closes() -> None:
-    assert Open(Invitation(SECRET, time.monotonic())).end() == "its time is over"
+    assert Open(Invitation(SECRET, time.monotonic())).end() == "it expired or was withdrawn"

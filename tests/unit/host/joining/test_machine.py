@@ -18,9 +18,9 @@ def test_other_cluster_software_is_named_whether_it_runs_or_will(tmp_path: Path)
     for name in ("corosync", "pacemaker", "ssh"):
         (wants / f"{name}.service").touch()
     (running,) = other_software(tmp_path)  # nothing is started by a systemd that does not run
-    assert running.text.startswith("corosync runs")
+    assert running.text.startswith("corosync is running")
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     assert [finding.remedy for finding in other_software(tmp_path)] == [
-        "systemctl disable --now corosync",
-        "systemctl disable --now pacemaker",
+        f"run 'systemctl disable --now {name}', which also stops any resources that it runs here"
+        for name in ("corosync", "pacemaker")
     ]

@@ -103,7 +103,7 @@ def test_it_can_be_killed_after_any_move(
 
 def test_no_file_is_put_outside_its_place(machine: NodeDirectories) -> None:
     for name in ("../escaped", "/etc/escaped", "", "a/../../escaped"):
-        with pytest.raises(Failure, match="sent a file with the name"):
+        with pytest.raises(Failure, match="sent a file with the invalid name"):
             JoinFiles(machine).put([File("config", name, b"x", 0o600)])
     assert not (machine.config.parent / "escaped").exists()
 
@@ -121,7 +121,7 @@ def test_what_was_never_begun_is_not_taken_back(machine: NodeDirectories) -> Non
     (machine.state / "heartbeat.state").write_text("torn")
     before = content(machine)
     entrance = JoinFiles(machine)
-    with pytest.raises(Failure, match="wrote"):
+    with pytest.raises(Failure, match="the state file is corrupt"):
         entrance.put(FILES)
     entrance.roll_back()
     assert content(machine) == before

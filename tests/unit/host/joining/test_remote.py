@@ -159,7 +159,7 @@ def test_a_machine_can_not_pass_for_a_member(site: Site) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "told"), [("beta", "is a member"), ("Beta", "lower case"), ("vip", "id of a primitive")]
+    ("name", "told"), [("beta", "is a member"), ("Beta", "only in case"), ("vip", "id of a primitive")]
 )
 def test_names_that_are_taken_are_refused(site: Site, name: str, told: str) -> None:
     with pytest.raises(Failure, match=told):
@@ -167,10 +167,10 @@ def test_names_that_are_taken_are_refused(site: Site, name: str, told: str) -> N
 
 
 def test_earlier_versions_on_either_side_are_refused(site: Site) -> None:
-    with pytest.raises(Failure, match="can't be a remote node"):
+    with pytest.raises(Failure, match="cannot run as a remote node"):
         site.side().welcome(Machine("db7", "0", 0, ()))
     site.state.all_know = ABILITIES[:1]
-    with pytest.raises(Failure, match="not all members"):
+    with pytest.raises(Failure, match="does not support remote nodes"):
         site.side().welcome(NEW)
 
 
@@ -227,11 +227,11 @@ def test_the_resource_of_a_removed_guest_stays(site: Site) -> None:
 def test_what_is_for_members_is_refused_on_the_machine(site: Site, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
     site.join()
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(site.machine.config))
-    assert "this machine is a remote node: enter it on a member" in run(site.cib, f"cluster {line}").err
+    assert "this machine is a remote node: run the command on a cluster node" in run(site.cib, f"cluster {line}").err
 
 
 def test_a_member_that_goes_can_give_no_more_orders(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node_removal.service, "enable", lambda wanted: True)
+    monkeypatch.setattr(node_removal.node_service_control, "enable", lambda wanted: True)
     monkeypatch.setattr(node_removal, "release", list)
     node_removal.deconfigure(site.member)
     with pytest.raises(UnusableFile):

@@ -47,7 +47,7 @@ def test_a_member_that_was_off_makes_no_second_one(config: Path) -> None:
 
 def test_none_is_made_while_machines_know_one_that_is_away(config: Path) -> None:
     (found,) = share(config, OTHERS, in_use=True)
-    assert "start a node that has it" in found.remedy
+    assert "start a node that has this directory" in found.remedy
     assert files(config) == {}
 
 

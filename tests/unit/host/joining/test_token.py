@@ -17,8 +17,8 @@ def test_a_token_can_be_typed_as_people_type() -> None:
 def test_a_slip_is_told_before_anything_is_sent() -> None:
     for text, why in (
         (TOKEN.text[:-1], "47 letters"),
-        (TOKEN.text[:-1] + ("a" if TOKEN.text[-1] != "a" else "b"), "a slip"),
-        (TOKEN.text[:-1] + "!", "characters that are in no token"),
+        (TOKEN.text[:-1] + ("a" if TOKEN.text[-1] != "a" else "b"), "checksum is wrong"),
+        (TOKEN.text[:-1] + "!", "invalid characters"),
         ("", "0 letters"),
     ):
         with pytest.raises(InvalidToken, match=why):

@@ -66,7 +66,7 @@ class Stranger:
         self._messages: Iterator[FromNew] = iter(messages)
         self.heard: list[FromInviting] = []
 
-    def hear(self, timeout_s: float) -> FromNew:
+    def receive(self, timeout_s: float) -> FromNew:
         message = next(self._messages, None)
         if message is None:
             raise ConnectionError("it left")
@@ -131,7 +131,7 @@ def test_who_only_looked_leaves_no_trace() -> None:
 
 def test_a_dead_node_is_replaced_only_on_somebodys_word() -> None:
     cluster = Cluster(knows=True, comes=False)
-    with pytest.raises(Failure, match="not to be replaced"):
+    with pytest.raises(Failure, match="replacement was not confirmed"):
         visited(cluster, LetIn(ADDRESSES))
     assert cluster.done == []
     visited(cluster, LetIn(ADDRESSES, replaces=True))
@@ -140,7 +140,7 @@ def test_a_dead_node_is_replaced_only_on_somebodys_word() -> None:
 
 def test_nothing_is_given_out_of_turn() -> None:
     cluster = Cluster()
-    with pytest.raises(Failure, match="did not ask"):
+    with pytest.raises(Failure, match="before requesting admission"):
         visited(cluster, Running())
     with pytest.raises(ValueError, match="zip"):
         visited(cluster, TryPaths(()))
