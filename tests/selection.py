@@ -17,16 +17,16 @@ SLOW = (
     "unit/console/test_command.py", "unit/console/test_drafts", "unit/console/test_hidden.py",
     "unit/console/test_keyboard.py", "unit/console/test_limits.py", "unit/console/test_past",
     "unit/console/test_process.py", "unit/console/test_proxy.py", "unit/console/test_wizard_pages.py",
-    "unit/crmd/test_alert_examples.py", "unit/crmd/test_back_from_a_stop.py", "unit/crmd/test_chaos.py",
-    "unit/crmd/test_daemon_deaths.py", "unit/crmd/test_file_changes.py", "unit/crmd/test_journeys.py",
-    "unit/crmd/test_legacy_files.py", "unit/crmd/test_nobody_shuts_out_others.py",
-    "unit/crmd/test_private_attributes.py", "unit/crmd/test_remote_users.py", "unit/crmd/test_resets.py",
+    "unit/crmd/test_alert_examples.py", "unit/crmd/test_rejoin_after_shutdown.py", "unit/crmd/test_chaos.py",
+    "unit/crmd/test_daemon_crashes.py", "unit/crmd/test_file_changes.py", "unit/crmd/test_live_migration.py",
+    "unit/crmd/test_legacy_files.py", "unit/crmd/test_client_isolation.py",
+    "unit/crmd/test_private_attributes.py", "unit/crmd/test_remote_users.py", "unit/crmd/test_single_fencing.py",
     "unit/crmd/test_shutdown_locks.py", "unit/crmsh/test_agent_trial.py", "unit/crmsh/test_backups.py",
-    "unit/crmsh/test_one_document.py", "unit/crmsh/test_sbd.py", "unit/crmsh/test_shell_completion.py",
-    "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py", "unit/heartbeat/test_command.py",
+    "unit/crmsh/test_cib_parse_count.py", "unit/crmsh/test_sbd.py", "unit/crmsh/test_shell_completion.py",
+    "unit/crmsh/test_tool_server.py", "unit/crmsh/test_tool_server_isolation.py", "unit/heartbeat/test_command.py",
     "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py", "unit/heartbeat/test_two_nodes.py",
-    "unit/host/joining/test_listener.py", "unit/host/test_placing.py", "unit/lrmd/test_classic_plugins.py",
-    "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py", "unit/options/test_effects.py",
+    "unit/host/joining/test_listener.py", "unit/host/test_placing.py", "unit/lrmd/test_legacy_stonith_plugins.py",
+    "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_faults.py", "unit/options/test_effects.py",
     "unit/pengine/test_growth.py", "unit/test_installation.py", "unit/test_no_circles.py", "wire",
 )  # fmt: skip
 """Tests that start many processes, try many inputs or simulate whole clusters. `--quick` omits them."""
@@ -34,7 +34,7 @@ STANDARD = (
     "bad_input/test_classic_files.py", "conformance/test_scheduler.py", "differential/test_transcripts.py",
     "lab/test_install_to_failover.py", "lab/test_bundles.py", "lab/test_remote_nodes.py", "lab/test_corosync_engine.py",
     "lab/test_released_members.py", "property/cib/test_replication.py",
-    "simulation/test_campaign.py", "simulation/test_promises.py", "simulation/test_remote_nodes.py",
+    "simulation/test_campaign.py", "simulation/test_invariants.py", "simulation/test_remote_nodes.py",
     "unit/console/test_keyboard.py", "wire",
 )  # fmt: skip
 """The slow tests that `./run test` includes so that every layer is represented. `--extended` runs the others."""

@@ -13,7 +13,7 @@ from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from tests.lab.conftest import ClusterMaker
 from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles
-from tests.lab.test_night import configure
+from tests.lab.test_health_diagnosis import configure
 from tests.unit.console import chromium
 from tests.unit.console.served import log_in
 

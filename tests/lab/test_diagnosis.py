@@ -13,7 +13,7 @@ import pytest
 
 from tests.lab.debian_site import DEADTIME_S, Site, machines
 from tests.lab.diagnosis import NO_FIREWALL, assert_identified, firewall
-from tests.lab.test_night_on_debian import DATA, DATABASE, DISK, SETTINGS
+from tests.lab.test_health_diagnosis_on_debian import DATA, DATABASE, DISK, SETTINGS
 
 pytestmark = [
     pytest.mark.lab,

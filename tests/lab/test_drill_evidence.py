@@ -10,8 +10,8 @@ from lab.namespaces.remote_nodes import add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.test_bundles import wait_for_roles
-from tests.lab.test_drill_comes_true import AGENTS, OCF
-from tests.lab.test_real_drill import begin, crm
+from tests.lab.test_drill_accuracy import AGENTS, OCF
+from tests.lab.test_live_drill import begin, crm
 
 WATCHED = (
     "manage/replication",

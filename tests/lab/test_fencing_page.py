@@ -8,7 +8,7 @@ import pytest
 from tests.lab import power_devices
 from tests.lab.debian_site import Site, machines
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
-from tests.lab.test_night_on_debian import tells
+from tests.lab.test_health_diagnosis_on_debian import tells
 from tests.manual import Block, block, inline
 
 WATCHED = ("docs/user/fencing.md", "crmsh/levels/fenc", "manage/actions/fencing")

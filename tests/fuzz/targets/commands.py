@@ -39,7 +39,7 @@ def _call(main, words, standard_input, scratch, document):
 
 def _commands():
     from crmsh.levels.root import LEVEL
-    from tests.property.crmsh.test_lines import examples
+    from tests.property.crmsh.test_random_input import examples
 
     return sorted({line.encode() for line in examples(LEVEL)})
 

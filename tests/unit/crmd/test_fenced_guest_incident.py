@@ -5,7 +5,7 @@ import pytest
 from crmd.alerts.remote_node_changes import RemoteWatch
 from crmd.incidents.input_events import NodeLost
 from tests.unit.crmd.test_incidents import look, mail, watching
-from tests.unit.crmd.test_remote_news import FENCED, documents
+from tests.unit.crmd.test_remote_node_events import FENCED, documents
 from tests.unit.crmsh.remote_samples import CONNECTED, LOST
 
 

@@ -10,7 +10,7 @@ from heartbeat.messages import Member, View
 from ipc.time_units import Milliseconds
 from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import two
-from tests.unit.crmd.test_access_in_cluster import answer, cluster
+from tests.unit.crmd.test_acls_in_cluster import answer, cluster
 from tests.unit.crmd.test_clients import Tools
 
 __all__ = ["cluster"]

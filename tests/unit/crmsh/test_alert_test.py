@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.crmsh.shell import run
-from tests.unit.crmsh.test_constraints_follow import CLUSTER, configure
+from tests.unit.crmsh.test_constraint_retargeting import CLUSTER, configure
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from manage.actions.move_and_ban import Constrained, ban_from_node, check_move, 
 from manage.actions.move_constraints import ban, lifetime_end
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
-from tests.unit.crmsh.test_current_work import under_way
+from tests.unit.crmsh.test_pending_operations import under_way
 from tests.unit.manage.test_restarting import Cluster
 
 

@@ -21,7 +21,7 @@ from heartbeat.network.links import LastHeard, plan_links
 from heartbeat.preflight_checks import check_files
 from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.node_directories import NodeDirectories
-from tests.unit.heartbeat.test_alike import member, told
+from tests.unit.heartbeat.test_cluster_wide_settings import member, told
 from tests.unit.heartbeat.test_daemon import free_port
 
 OLD, REPLACED = "auth 1\n1 sha1 old\n", "auth 1\n1 sha1 new\n"

@@ -6,7 +6,7 @@ import socket
 from heartbeat.crypto.stream_auth import NONCE_BYTES, StreamHandshake
 from heartbeat.messages import Member
 from heartbeat.network.tcp_streams import StreamEnd, StreamHub
-from tests.unit.heartbeat.test_seal import keys
+from tests.unit.heartbeat.test_message_auth import keys
 
 
 def test_small_segments_never_wait_for_the_acknowledgement_of_earlier_ones() -> None:

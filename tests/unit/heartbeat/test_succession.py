@@ -4,7 +4,7 @@ import pytest
 
 from heartbeat.messages import Member, View, unheard
 from heartbeat.views.membership_change import compare_views
-from tests.unit.heartbeat.test_detector import at, beat, detector
+from tests.unit.heartbeat.test_failure_detector import at, beat, detector
 
 A, B, C = (Member(name, 1) for name in "abc")
 

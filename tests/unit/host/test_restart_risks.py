@@ -11,7 +11,7 @@ from heartbeat import command
 from heartbeat.file_changes import RingNow
 from host.restarting.risks import ClusterFacts, restart_risks
 from manage.drill.quorum import Votes
-from tests.unit.heartbeat.test_alike import NODES, member
+from tests.unit.heartbeat.test_cluster_wide_settings import NODES, member
 from tests.unit.heartbeat.test_reload_guard import OLD, REPLACED, with_keys
 
 RING = RingNow(conf=b"conf", key=b"key", ring=NODES)

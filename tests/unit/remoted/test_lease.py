@@ -10,7 +10,7 @@ from remoted.events import EmptyExecutor, LeaseChanged, LifeBegan, MemberGone, S
 from remoted.lease import NO_LEASE, REVOKED_LEASE, Lease, LeaseState
 from remoted.lease_file import LeaseFile
 from remoted.machine import BACKLOG_MS, LEASE_TIMER, RemoteMachine
-from tests.unit.remoted.test_machine import Played, beat
+from tests.unit.remoted.test_ownership import Played, beat
 
 HELD, RENEWED = Lease(LeaseState.HELD, 10_000), Lease(LeaseState.HELD, 10_500)
 SUSPENDED = Lease(LeaseState.SUSPENDED)

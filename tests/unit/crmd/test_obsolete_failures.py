@@ -12,7 +12,7 @@ from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.unit.crmd.stack import cib, dummy
 from tests.unit.crmd.test_changed_parameters import VALUES, change, primitive
 from tests.unit.crmd.test_cib_view import held, result
-from tests.unit.crmd.test_leftovers import DELETE_OLD, document, forgotten, with_a_resource_that_can_not_be_stopped
+from tests.unit.crmd.test_orphan_cleanup import DELETE_OLD, document, forgotten, with_a_resource_that_can_not_be_stopped
 
 
 @pytest.mark.parametrize("code", [1, 2, 4, 5, 6])

@@ -12,7 +12,7 @@ import pytest
 from lab.namespaces.lab import Lab, available
 from tests.lab.conftest import TestCluster, cib, ha_cf
 from tests.lab.consoles import PORT
-from tests.lab.test_night import configure
+from tests.lab.test_health_diagnosis import configure
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 

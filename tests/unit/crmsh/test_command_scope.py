@@ -23,7 +23,7 @@ from manage.actions.edit_configuration import ActionError
 from manage.actions.resource_restart import restart, restart_on
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.shell import run
-from tests.unit.crmsh.test_constraints_follow import CLUSTER
+from tests.unit.crmsh.test_constraint_retargeting import CLUSTER
 
 Captured = pytest.CaptureFixture[str]
 

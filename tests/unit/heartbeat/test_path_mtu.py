@@ -15,7 +15,7 @@ from heartbeat.network.link_mtu import FORGOTTEN_AFTER, HURRY, REPORTED_PATHS_MA
 from heartbeat.network.socket_buffer_sizes import ROUNDS, fit_buffers, round_bytes
 from heartbeat.packets import Heartbeat, SizeReport, ViewId
 from ipc.time_units import Milliseconds
-from tests.unit.heartbeat.test_seal import keys
+from tests.unit.heartbeat.test_message_auth import keys
 
 Carries = Callable[[str, int], bool]
 """Whether a packet of this sender and size gets through."""

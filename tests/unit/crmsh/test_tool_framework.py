@@ -150,7 +150,7 @@ def test_output_can_be_written_to_a_file(tmp_path: Path, capsys: Captured) -> No
 @pytest.mark.parametrize("lines", [1, 10_000], ids=["told at the end", "told while it writes"])
 def test_full_disk_gives_a_clear_error(lines: int) -> None:
     program = (
-        "from tests.unit.crmsh.test_frame import TOOL, hello; from "
+        "from tests.unit.crmsh.test_tool_framework import TOOL, hello; from "
         "crmsh.invocation.tool_runner import run; import sys; "
         f"sys.exit(run(TOOL, [], lambda call: [hello(call) for _ in range({lines})][0]))"
     )

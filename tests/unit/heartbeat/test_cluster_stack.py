@@ -13,7 +13,7 @@ from heartbeat.file_changes import MeasureTimes, MoveAddress, SetTimes, TakeFile
 from heartbeat.messages import Member
 from heartbeat.preflight_checks import check_files
 from ipc.files.node_directories import NodeDirectories
-from tests.unit.heartbeat.test_seal import keys
+from tests.unit.heartbeat.test_message_auth import keys
 
 OWN = "node a b\nucast lo 127.0.0.1\nkeepalive 1\ndeadtime 90\nauto_failback off\n"
 

@@ -30,8 +30,8 @@ from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from tests.unit.heartbeat.cluster import SETTINGS
+from tests.unit.heartbeat.test_message_auth import ALICE, SALT, keys
 from tests.unit.heartbeat.test_node import A, B, Bench, heartbeats, of, told
-from tests.unit.heartbeat.test_seal import ALICE, SALT, keys
 
 AGAIN = Member("b", 2)
 NOW = Milliseconds(5000)

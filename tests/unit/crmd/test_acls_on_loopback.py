@@ -6,7 +6,7 @@ from cib.property_requests import set_property
 from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.messages import CibContent
-from tests.unit.crmd.test_access_in_cluster import LISTS, OTHER, STOP
+from tests.unit.crmd.test_acls_in_cluster import LISTS, OTHER, STOP
 from tests.unit.crmd.test_node_on_loopback import Node, node
 
 __all__ = ["node"]
