@@ -194,7 +194,12 @@ def _check_template(document: Document, primitive: Element) -> Iterable[Report]:
     name = primitive.get("template")
     section = document.section("resources")
     if name is not None and section is not None and document.child(section, "template", name) is None:
-        yield _report("template.kind", "error", f"'{name}' is not a template; the resource is ignored", primitive)
+        yield _report(
+            "template.kind",
+            "error",
+            f"'{name}' is not a template; the resource that refers to it is ignored",
+            primitive,
+        )
 
 
 def _check_runner(document: Document, primitive: Element) -> Iterable[Report]:

@@ -357,7 +357,9 @@ class Replica:
         return [] if self._in_step else self._read(message, now)
 
     def _adopt(self, event: Adopt, now: Milliseconds) -> list[Effect]:
-        assert self._sequencer is None, "the newest CIB must be adopted before this node sequences writes"
+        assert self._sequencer is None, (
+            "the newest CIB must be adopted before this node starts to order CIB writes as the DC"
+        )
         return self._read(event, now)
 
     # Documents from other nodes

@@ -593,7 +593,7 @@ class Controller:
         continuing = member.follower.served == self._handover.term != NO_TERM
         if not member.follower.accept_oneself(term):
             # This node accepted another DC in the same round before it counted the votes.
-            member.election.next_round("two nodes won the same election round", self._now)
+            member.election.next_round("two nodes won the same DC election round", self._now)
             return
         member.local_fencer.wants_history(member.membership.names, self._now)
         self._dc = DcTerm(self._outbox, self._settings, member, term, self._handover)

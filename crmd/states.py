@@ -79,10 +79,10 @@ class FsaInput(Enum):
 class FsaAction(Enum):
     """An action that the controller performs during a state change."""
 
-    VOTE = "start the election of this view"
+    VOTE = "start the DC election for the current membership"
     RESIGN = "end the term as DC"
     FORGET_DC = "stop accepting action requests"
-    OFFER = "begin the term and send join offers"
+    OFFER = "begin this node's term as DC and send join offers to the members"
     WAIT_FOR_OFFER = "wait for the winner's offer"
     REQUEST = "report this node's state to the DC"
     SERVE = "accept the DC's action requests"
@@ -114,9 +114,9 @@ _OUT = FsaStep(State.STARTING, (FsaAction.RESIGN, FsaAction.FORGET_DC))
 _ACCEPT = FsaStep(State.PENDING, (FsaAction.RESIGN, FsaAction.REQUEST))
 _DEPART = FsaStep(State.STOPPING, (FsaAction.RESIGN, FsaAction.FORGET_DC, FsaAction.DEPART))
 
-_NO_VIEW = Impossible("elections, joins and scheduling require a membership")
-_NOT_ELECTING = Impossible("an election ends once in each round")
-_NOT_DC = Impossible("this input is valid only on the DC")
+_NO_VIEW = Impossible("elections, joins and scheduling require this node to be a cluster member")
+_NOT_ELECTING = Impossible("a DC election can end only once in each election round")
+_NOT_DC = Impossible("this state machine input is valid only on the DC")
 _NOT_YET = Impossible("the members have not joined")
 _ONCE = Impossible("this step was already completed in the current term")
 _OWN_OFFER = Impossible("a DC must resign before it accepts another node's offer")
@@ -146,7 +146,9 @@ _REST = FsaStep(State.IDLE, (FsaAction.REST,))
 _DC_ROWS: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
     State.INTEGRATION: {
         FsaInput.REQUESTS_IN: FsaStep(State.FINALIZE_JOIN, (FsaAction.FINALIZE,)),
-        FsaInput.CONFIRMED: Impossible("confirmations come after the agreed CIB was distributed"),
+        FsaInput.CONFIRMED: Impossible(
+            "members can confirm their join only after the DC has distributed the agreed CIB"
+        ),
         FsaInput.REJOIN: FsaStep(State.INTEGRATION),
         FsaInput.COMPUTE: FsaStep(State.INTEGRATION),
         FsaInput.GRAPH: _NOT_YET,
@@ -221,7 +223,9 @@ TABLE: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
         FsaInput.WON: FsaStep(State.INTEGRATION, (FsaAction.OFFER, FsaAction.INTEGRATE)),
         FsaInput.LOST: FsaStep(State.PENDING, (FsaAction.WAIT_FOR_OFFER,)),
         FsaInput.OFFER: _ACCEPT,
-        FsaInput.JOINED: Impossible("an acknowledgement answers a request, which is made in S_PENDING"),
+        FsaInput.JOINED: Impossible(
+            "a join can be acknowledged only after the join request, which is sent in the state S_PENDING"
+        ),
         FsaInput.LEAVE: _DEPART,
         **_refused(_DC_INPUTS, _NOT_DC),
     },

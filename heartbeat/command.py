@@ -430,7 +430,7 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
         systemd_unit.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
     _print(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
     if stopped.left_running:
-        _print(f"left running, because they are not managed now: {', '.join(stopped.left_running)}")
+        _print(f"resources left running, because they are not managed now: {', '.join(stopped.left_running)}")
     return OK
 
 

@@ -376,5 +376,5 @@ def why_no_commands(status: Status | None) -> str:
         "on": "",
         "off": "ha.cf has 'remote-commands off'",
         "unencrypted": "the nodes' messages are not encrypted (run 'crm cluster rotate-key' to enable encryption)",
-        "": "its heartbeat daemon is too old or does not respond",
+        "": "the node's heartbeat daemon is too old or does not respond",
     }[status.commands if status is not None else ""]

@@ -192,7 +192,7 @@ def _compare_with_members(directories: NodeDirectories, node: str, config: HaCon
     try:
         trials = member_trials(directories)
     except QueryFailed as error:
-        return [Problem("info", path, 0, f"not compared with the other nodes: {error}")]
+        return [Problem("info", path, 0, f"ha.cf was not compared with the other nodes: {error}")]
     members = {name: {setting.name: setting.in_file for setting in trial.settings} for name, trial in trials.items()}
     expected = "the same value on all nodes before any node is restarted"
     found = differences({**members, node: cluster_wide_values(config)})

@@ -542,7 +542,9 @@ class Executor:
             self._self_stop.leave = frozenset()
             return
         reason = "the messaging layer died"
-        self._note("critical", "supervisor.gone", "The messaging layer died. Stopping all resources on this node")
+        self._note(
+            "critical", "supervisor.gone", "The messaging layer (heartbeat) died. Stopping all resources on this node"
+        )
         if self._attached:
             self._self_stop.grace(reason)
             at = Milliseconds(self._now + self._settings.self_stop_grace_ms)

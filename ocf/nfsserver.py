@@ -231,7 +231,8 @@ AGENT = Agent(
         Parameter(
             "nfs_smnotify_retry_time",
             "Notification retry period",
-            "Number of minutes for which unreachable clients are retried. Use 0 to retry indefinitely.",
+            "Number of minutes for which the server keeps trying to notify unreachable NFSv3 clients to "
+            "reclaim their locks. Use 0 to retry indefinitely.",
             kind="integer",
         ),
         Parameter(

@@ -175,7 +175,7 @@ AGENT = Agent(
         Parameter(
             "multiplier",
             "Score per host",
-            "The amount that each reachable host adds to the attribute.",
+            "The amount that each reachable host adds to the node attribute.",
             kind="integer",
             default="1",
         ),
@@ -218,7 +218,8 @@ AGENT = Agent(
         Parameter(
             "failure_score",
             "Minimum score",
-            "The resource fails if the attribute's value is below this number. By default there is no minimum.",
+            "The resource fails if the node attribute's value (reachable hosts times the multiplier) is "
+            "below this number. By default there is no minimum.",
             kind="integer",
         ),
         Parameter(

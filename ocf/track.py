@@ -274,40 +274,49 @@ AGENT = Agent(
         Parameter(
             "quorum",
             "Minimum process count",
-            "The check fails if fewer matching processes are running.",
+            "The check fails if the number of matching processes is below this value.",
             "integer",
             "1",
         ),
         Parameter(
-            "quorum_max", "Maximum process count", "The check fails if more matching processes are running.", "integer"
+            "quorum_max",
+            "Maximum process count",
+            "The check fails if the number of matching processes is above this value.",
+            "integer",
         ),
         Parameter(
             "file",
             "File with a number",
-            "The attribute is set to the number at the start of this file, or to 0 if there is none.",
+            "The node attribute is set to the number at the start of this file, or to 0 if there is none.",
         ),
         Parameter(
-            "missing", "Value for a missing file", "The number to use while the file does not exist.", "integer", "0"
+            "missing",
+            "Value for a missing file",
+            "The number to use in place of the tracked file's content while that file does not exist.",
+            "integer",
+            "0",
         ),
-        Parameter("multiplier", "Factor", "The factor by which the number in the file is multiplied.", "integer", "1"),
+        Parameter(
+            "multiplier", "Factor", "The factor by which the number in the tracked file is multiplied.", "integer", "1"
+        ),
         Parameter(
             "rise",
             "Success threshold",
-            "Number of consecutive successful checks that set the attribute to 1.",
+            "Number of consecutive successful checks that set the node attribute to 1.",
             "integer",
             "1",
         ),
         Parameter(
             "fall",
             "Failure threshold",
-            "Number of consecutive failed checks that set the attribute to 0.",
+            "Number of consecutive failed checks that set the node attribute to 0.",
             "integer",
             "1",
         ),
         Parameter(
             "init_fail",
             "Start in the failed state",
-            "Start with the attribute at 0. By default, the first check alone determines the initial value.",
+            "Start with the node attribute at 0. By default, the first check alone determines the initial value.",
             "boolean",
             "false",
         ),

@@ -252,7 +252,9 @@ class RemoteMachine:
         if self._drain_reason or not self._lease.requires_stop(self._now):
             return
         if self._lease.is_held:
-            self._drain("its lease has expired: fencing is off, and no member that may run resources is connected")
+            self._drain(
+                "this node's lease has expired: fencing is off, and no member that may run resources is connected"
+            )
         else:
             self._drain("the previous daemon ended before all resources were stopped, or its lease file is damaged")
 

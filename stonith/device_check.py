@@ -155,7 +155,10 @@ class Checkup:
         if not self._registry.reaches_by_status(reply.exit_code):
             self._record(device, node, reply.problem, reply.took_ms, ok=False)
         elif reply.exit_code == OFF and any(is_same_node(node, member) for member in self._members):
-            text = f"it reports that {node} is off although {node} is up, so it would fence the wrong machine"
+            text = (
+                f"the fence device reports that {node} is off although {node} is up, so it would fence the "
+                "wrong machine"
+            )
             self._record(device, node, text, reply.took_ms, ok=False)
         else:
             self._record(device, node, "off" if reply.exit_code == OFF else "on", reply.took_ms, ok=True)

@@ -212,7 +212,7 @@ class Fencer:
             job.waiters = [w for w in job.waiters if not (isinstance(w, RemoteWaiter) and w.sender in gone)]
         for job in list(self._jobs.values()):
             if job.stage is JobStage.FORWARDED and job.asked[-1] in gone:
-                self._forward_failed(job, f"{job.asked[-1]} left the cluster while handling the request")
+                self._forward_failed(job, f"{job.asked[-1]} left the cluster while handling the fencing request")
 
     def _on_peer_message(self, event: PeerSaid) -> None:
         match event.message:
@@ -382,7 +382,9 @@ class Fencer:
     def _continue_after(self, job: FencingJob, delay_ms: int) -> None:
         if delay_ms > 0:
             job.stage = JobStage.DELAYING
-            self._note("info", "fence.delay", f"fencing of {job.target} starts after its delay", delay_ms=delay_ms)
+            self._note(
+                "info", "fence.delay", f"fencing of {job.target} starts after the fencing delay", delay_ms=delay_ms
+            )
             self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + delay_ms)))
         else:
             self._next_alternative(job)
@@ -643,7 +645,7 @@ class Fencer:
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time")
         elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):
-            self._finish(job, ok=False, device="", by=self._node, reason="it did not reset itself when requested")
+            self._finish(job, ok=False, device="", by=self._node, reason="the node did not reset itself when requested")
         elif kind == "reset" and job.stage is JobStage.OWN_RESET:
             self._await_watchdog_reset(job)
 
@@ -653,7 +655,7 @@ class Fencer:
         if any(is_same_node(member, event.target) for member in self._members):
             # A member is certainly up, so the administrator may have confused two names. Accepting this would start its
             # resources a second time.
-            reason = "it is still sending heartbeats. Power it off and retry"
+            reason = "the node is still sending heartbeats. Power it off and retry"
             self._note(
                 "warning", "fence.not_confirmed", f"Cannot confirm {event.target} as down: {reason}",
                 target=event.target, client=event.client,

@@ -12,7 +12,9 @@ class FencingAttempt:
 
     def __init__(self, alternative: Alternative, timeout_ms: int) -> None:
         """`timeout_ms` applies to each step whose device has no timeout of its own."""
-        assert alternative, "an empty attempt would count as a success"
+        assert alternative, (
+            "a fencing attempt must have at least one step, because an empty attempt would count as a success"
+        )
         self.devices = tuple(dict.fromkeys(step.device.id for step in alternative))
         self._steps = list(alternative)
         self._timeout_ms = timeout_ms

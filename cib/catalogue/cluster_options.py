@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.catalogue.option_definition import Setting, by_name, without_effect
 
-_NO_ANSWER = "an unresponsive node is removed from the membership"
+_NO_ANSWER = "an unresponsive node is removed from the membership, so no join timeout is needed"
 _ONE_SERIES = "pe-input-series-max applies to all scheduler inputs"
 CLUSTER_OPTIONS = (
     Setting("dc-version", "version", "", "Shows the software version of the DC", generated=True),
@@ -204,7 +204,7 @@ CLUSTER_OPTIONS = (
         "04:00",
         "Sets the time of the daily test of all fence devices",
         "The DC uses its local time, and sends an alert if a result is worse than before. The value "
-        "never disables the daily test. To test manually, run `crm cluster fence-test`.",
+        "'never' disables the daily test. To test manually, run `crm cluster fence-test`.",
     ),
     Setting(
         "health-check-interval",
@@ -220,7 +220,7 @@ CLUSTER_OPTIONS = (
         "04:30",
         "Sets the time of the daily drill, which simulates the loss of each node, link and device",
         "The DC uses its local time, and sends an alert if a result is worse than before. The value "
-        "never disables the daily drill. To start a drill manually, run `crm cluster drill`.",
+        "'never' disables the daily drill. To start a drill manually, run `crm cluster drill`.",
     ),
     Setting(
         "concurrent-fencing", "boolean", "true", "Allows several nodes to be fenced at the same time", deprecated=True
@@ -300,12 +300,20 @@ CLUSTER_OPTIONS = (
         deprecated=True,
     ),
     without_effect(
-        Setting("pe-error-series-max", "integer", "-1", "Limits the saved scheduler inputs with errors in Pacemaker"),
+        Setting(
+            "pe-error-series-max",
+            "integer",
+            "-1",
+            "Limits how many scheduler inputs that caused errors Pacemaker saves",
+        ),
         _ONE_SERIES,
     ),
     without_effect(
         Setting(
-            "pe-warn-series-max", "integer", "5000", "Limits the saved scheduler inputs with warnings in Pacemaker"
+            "pe-warn-series-max",
+            "integer",
+            "5000",
+            "Limits how many scheduler inputs that caused warnings Pacemaker saves",
         ),
         _ONE_SERIES,
     ),

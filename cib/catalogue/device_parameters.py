@@ -37,7 +37,7 @@ DEVICE_PARAMETERS = (
         "string",
         "port",
         "Names the agent parameter that receives the target node",
-        "With none, the target is not passed to the agent.",
+        "With the value 'none', the target node is not passed to the agent.",
         advanced=True,
     ),
     Setting(

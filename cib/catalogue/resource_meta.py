@@ -20,7 +20,7 @@ RESOURCE_META = (
         "critical",
         "boolean",
         "true",
-        "Allows the cluster to move the resources that this one is colocated with, to keep this one running",
+        "Allows the cluster to keep this resource running by also moving the resources that it is colocated with",
     ),
     without_effect(
         Setting("description", "string", "", "Holds a free-text comment"),
@@ -77,16 +77,21 @@ RESOURCE_META = (
 )
 """Meta attributes that apply to every resource."""
 CLONE_META = (
-    Setting("clone-max", "nonnegative_integer", "", "Sets the number of instances (by default the number of nodes)"),
+    Setting(
+        "clone-max", "nonnegative_integer", "", "Sets the number of clone instances (by default the number of nodes)"
+    ),
     Setting(
         "clone-min",
         "nonnegative_integer",
         "0",
         "Sets how many instances must run before resources ordered after the clone can start",
     ),
-    Setting("clone-node-max", "nonnegative_integer", "1", "Limits the number of instances on one node"),
+    Setting("clone-node-max", "nonnegative_integer", "1", "Limits the number of clone instances on one node"),
     Setting(
-        "globally-unique", "boolean", "false", "Declares that the instances are distinct rather than interchangeable"
+        "globally-unique",
+        "boolean",
+        "false",
+        "Declares that the clone instances are distinct rather than interchangeable",
     ),
     Setting(
         "interleave",
@@ -95,7 +100,7 @@ CLONE_META = (
         "Applies ordering between two clones only to instances on the same node",
     ),
     Setting("notify", "boolean", "false", "Notifies all instances before and after an instance starts or stops"),
-    Setting("ordered", "boolean", "false", "Starts the instances one at a time"),
+    Setting("ordered", "boolean", "false", "Starts the clone instances one at a time"),
     Setting("promotable", "boolean", "false", "Allows instances to be promoted"),
     Setting(
         "promoted-max", "nonnegative_integer", "1", "Limits the number of promoted instances", older=("master-max",)

@@ -51,7 +51,9 @@ def _check_requirements(document: Document) -> Iterable[Report]:
             for pair in holder.iterchildren("nvpair"):
                 value = pair.get("value", "")
                 if pair.get("name") == "requires" and value in ("fencing", "unfencing"):
-                    text = f"requires={value} is treated as requires=quorum because fencing is disabled"
+                    text = (
+                        f"the meta attribute requires={value} is treated as requires=quorum because fencing is disabled"
+                    )
                     yield _report("requires.fencing", text, pair)
 
 

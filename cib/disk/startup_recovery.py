@@ -49,7 +49,7 @@ FORMAT = 1
 class DocumentOrigin(Enum):
     """The source of the CIB that a node loads at startup."""
 
-    OURS = "the version that was written last"
+    OURS = "the CIB version that was written last"
     EDITED = "cib.xml was edited"
     IMPORTED = "an existing cib.xml was imported"
     ARCHIVE = "an archived version"
@@ -247,7 +247,7 @@ def _edited(document: Document, record: StoreRecord, archives: Archives, source:
         aside = DivergentDocument(document.to_bytes(), reason, str(claimed.configuration))
         good = _newest_good(record, archives)
         if good is None:
-            raise UnusableError(f"{reason}, but no archived copy of it remains")
+            raise UnusableError(f"{reason}, but no archived copy of that version remains")
         return Start(
             good[0],
             good[1],

@@ -167,7 +167,9 @@ def _read_version(version: Element | None, name: str) -> CibVersion | None:
     try:
         return CibVersion(*(int(element.attrib[key]) for key in VERSION_ATTRIBUTES))
     except (KeyError, ValueError) as error:
-        raise InvalidRequestError(f"the patch's {name} version lacks one of its three numbers") from error
+        raise InvalidRequestError(
+            f"the patch's {name} version lacks one of its three numbers (admin_epoch, epoch, num_updates)"
+        ) from error
 
 
 def _read_change(change: Element) -> Change:

@@ -158,6 +158,6 @@ def vote_change_problem(before: Collection[str], after: Collection[str], votes: 
     if len(changed) <= 1:
         return ""
     return (
-        f"votes change one node at a time, but this change affects {', '.join(changed)}. Add or remove the "
-        "nodes in separate steps"
+        f"quorum votes change one node at a time, but this change affects {', '.join(changed)}. Add or "
+        "remove the nodes in separate steps"
     )

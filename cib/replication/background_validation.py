@@ -159,7 +159,7 @@ def _apply(work: PatchCopy) -> DocumentRead:
         return DocumentRead(work.token, None, error.text)
     document.clear_journal()
     if not document.is_regular:
-        return DocumentRead(work.token, None, "the patch changes more than the configuration")
+        return DocumentRead(work.token, None, "the patch changes more than the configuration section of the CIB")
     return DocumentRead(work.token, _with_warm_cache(document))
 
 

@@ -44,7 +44,9 @@ class ReplicaState:
     """A replica's document, history and write ledger, which are always updated together."""
 
     def __init__(self, parts: ConfigurationParts, point: HistoryPoint, validator: Validator | None) -> None:
-        assert point.version == parts.document.version, "the history's version must match the document's"
+        assert point.version == parts.document.version, (
+            "the version history must end at the version of the CIB document"
+        )
         self.parts = parts
         self.point = point
         self.ledger = WriteLedger()

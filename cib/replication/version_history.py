@@ -118,7 +118,7 @@ def choose(points: Sequence[HistoryPoint], *, cold_start: bool = False) -> int:
     those nodes, whose stamp is at least S. A history with a later stamp was confirmed by a DC that itself chose among a
     majority, so by induction it contains the change.
     """
-    assert points, "at least the local history is required"
+    assert points, "choosing the newest CIB requires at least this node's version history"
 
     def rank(index: int) -> tuple[int, Stamp, ConfigurationVersion, CibVersion, str]:
         point = points[index]

@@ -394,7 +394,7 @@ class Sequencer:
 
     def _not_kept(self, pending: Pending, obstacle: str) -> Effect:
         version = pending.settled.version
-        text = f"version {version} was applied but is not on enough disks, so a crash may lose it: {obstacle}"
+        text = f"CIB version {version} was applied but is not on enough disks, so a crash may lose it: {obstacle}"
         return self._refuse(pending.settled.id, NotKeptError(text, version))
 
     def _decide(self, settled: Settled, *, kept_on: int) -> SendTo:

@@ -34,7 +34,7 @@ _ONCE_PER_RESOURCE = ("start", "promote")
 def upgrade_to_3(root: Element) -> list[Report]:
     """Upgrade a document to schema 3.0 in place, and return reports about dropped or changed settings."""
     configuration = root.find("configuration")
-    assert configuration is not None, "a valid document has a configuration section"
+    assert configuration is not None, "a valid CIB must have a configuration section"
     _expand_references(configuration)
     told = UpgradeReports()
     step = _Step(configuration, told)
@@ -140,13 +140,14 @@ class _Step:
         if holder.find("rule") is not None:
             self._told.lost(
                 pair,
-                f"option {name}={value} is dropped because its set has a rule. Set {new_name} in {section} instead",
+                f"option {name}={value} is dropped because its attribute set has a rule. Set {new_name} "
+                f"in {section} instead",
             )
             return
         defaults = self._configuration.find(section)
         holders = _without_rule(defaults.iterchildren("meta_attributes")) if defaults is not None else []
         if defaults is not None and (not holders or new_name in _names(holders[:1])):
-            why = f"already sets {new_name}" if holders else "has no set without a rule"
+            why = f"already sets {new_name}" if holders else "has no attribute set without a rule"
             self._told.lost(
                 pair,
                 f"option {name}={value} is dropped because {section} {why}. To keep the value, run 'crm "

@@ -30,7 +30,7 @@ _LEVELS_MAX = 9
 def upgrade_to_4(root: Element) -> list[Report]:
     """Upgrade a document to schema 4.0 in place, and return warnings about dropped or changed settings."""
     configuration = root.find("configuration")
-    assert configuration is not None, "a valid document has a configuration section"
+    assert configuration is not None, "a valid CIB must have a configuration section"
     told = UpgradeReports()
     before = copy.deepcopy(configuration)
     _write_out_named_pairs(configuration)
@@ -155,7 +155,7 @@ def _change_nodes(configuration: Element) -> None:
         node.set("type", "member")
         uname = node.get("uname", "")
         ban = {"id": f"{PREFIX}ping-node-ban-{uname}", "rsc-pattern": ".*", "node": uname, "score": "-INFINITY"}
-        assert constraints is not None, "a valid document has a constraints section"
+        assert constraints is not None, "a valid CIB must have a constraints section"
         constraints.append(new_element("rsc_location", **ban, **{"resource-discovery": "never"}))
 
 
@@ -219,7 +219,7 @@ def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
 def split_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:
     """Create one location constraint per rule, and convert lifetimes to rules. New ids start with `prefix`."""
     section = configuration.find("constraints")
-    assert section is not None, "a valid document has a constraints section"
+    assert section is not None, "a valid CIB must have a constraints section"
     for constraint in list(elements(section)):
         if constraint.tag != "rsc_location":
             _drop_lifetime(constraint, told)

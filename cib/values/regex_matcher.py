@@ -135,7 +135,7 @@ class PosixPattern:
             elif point.place is None or anchor_matches(point.place, text[at - 1 : at] if at else "", after):
                 ways = point.ways[1:] if here[2] else point.ways
                 waiting += [((way, at, False), here) for way in reversed(ways)]
-        raise AssertionError("every match must have a path through the NFA")
+        raise AssertionError("every regular expression match must have a path through the NFA")
 
 
 def _trace_back(

@@ -29,7 +29,7 @@ def _test_fencing(backend: Backend, order: Order, tell: ProgressCallback) -> Non
     for member, reason in found.unasked.items():
         tell(f"{member} could not test any device: {reason}")
     if not found.is_good:
-        reasons = (*found.consequences, *found.device_problems) or ("some nodes could not run the test",)
+        reasons = (*found.consequences, *found.device_problems) or ("some nodes could not run the fence device test",)
         raise ActionError(1, "fencing does not work as configured", reasons)
     tell("All configured fence devices passed the test for every node")
 

@@ -73,7 +73,7 @@ class ForkedWorker(Generic[Result]):
         if data[:1] == _REFUSED:
             refusal = msgspec.msgpack.decode(data[1:], type=_Refusal)
             raise Failure(refusal.rc, refusal.text, refusal.details)
-        raise Failure(exit_codes.TIMEOUT, "the simulation exceeded its time limit or ended without a result")
+        raise Failure(exit_codes.TIMEOUT, "the simulation process exceeded its time limit or ended without a result")
 
 
 def _fork(work: Callable[[], object]) -> tuple[int, int]:

@@ -14,7 +14,11 @@ from manage.language.xml_conversion import write
 
 Constraint = Location | Colocation | Order
 _SCORE = Setting(
-    "score", "score", "INFINITY", "the strength of the constraint", "INFINITY means always, and -INFINITY means never."
+    "score",
+    "score",
+    "INFINITY",
+    "the strength of the constraint",
+    "A score of INFINITY means always, and -INFINITY means never.",
 )
 _KIND = Setting("kind", "select", "Mandatory", "how strictly the order is enforced", words=KINDS)
 _SYMMETRICAL = Setting("symmetrical", "boolean", "true", "stop the resources in reverse order")

@@ -166,7 +166,7 @@ def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str
         replace_from_xml(copy, given.get("text", ""), there)
         return
     if subject.thing is None or isinstance(subject.thing, RawXml):
-        raise LanguageError("", f"{subject.name or 'this object'} has no form: edit it as text")
+        raise LanguageError("", f"{subject.name or 'this object'} has no editing form: edit it as text")
     thing = filled(subject.thing, given)
     if there is not None and thing != subject.thing:
         replace_objects(copy, [there], [thing], [comment_lines(there)])

@@ -167,5 +167,5 @@ def _handed(told: ReplyWithDescriptor) -> int | Refused:
     answer, descriptor = told
     if isinstance(answer, Refused):
         return answer
-    assert descriptor is not None, "a successful reply must carry a descriptor"
+    assert descriptor is not None, "a successful reply from the privileged process must include a file descriptor"
     return descriptor

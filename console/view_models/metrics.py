@@ -211,7 +211,7 @@ def _health(snapshot: Snapshot) -> Iterator[str]:
     )
     yield from _family("health_check", "The health checks; one line for each result", results, prefix="pacekeeper_")
     times = (({"check": each.name}, str(each.checked_at)) for each in checks if each.checked_at)
-    text = "When the oldest evidence of a background check was collected"
+    text = "Time at which the oldest data used by a background health check was collected"
     yield from _family("health_check_timestamp_seconds", text, times, prefix="pacekeeper_")
     problems = Counter(
         (each.code, RESULTS[each.level], each.node, next(iter(each.resources), ""))
@@ -220,7 +220,9 @@ def _health(snapshot: Snapshot) -> Iterator[str]:
     )
     labels = ("code", "result", "node", "resource")
     counts = ((dict(zip(labels, values, strict=True)), str(count)) for values, count in problems.items())
-    yield from _family("health_findings", "The number of findings that did not pass", counts, prefix="pacekeeper_")
+    yield from _family(
+        "health_findings", "The number of health check findings that did not pass", counts, prefix="pacekeeper_"
+    )
 
 
 def _fail_counts(status: ClusterStatus) -> Iterator[Sample]:
@@ -298,16 +300,16 @@ _OF_VOLUMES = {
     "read": "KiB read",
     "al_writes": "Writes to the activity log",
     "bm_writes": "Writes to the bitmap",
-    "upper_pending": "Requests that DRBD has not answered yet",
-    "lower_pending": "Requests that the disk has not answered yet",
+    "upper_pending": "I/O requests that DRBD has not answered yet",
+    "lower_pending": "DRBD I/O requests that the local disk has not answered yet",
     "quorum": "Whether the volume has DRBD quorum",
 }
 _OF_PEERS = {
     "sync": ("percent_in_sync", "Percentage of the volume that is in sync"),
     "received": ("received", "KiB received"),
     "sent": ("sent", "KiB sent"),
-    "pending": ("pending", "Requests that the peer has not answered yet"),
-    "unacked": ("unacked", "Requests from the peer that are not yet acknowledged"),
+    "pending": ("pending", "Requests that the DRBD peer has not answered yet"),
+    "unacked": ("unacked", "Requests from the DRBD peer that are not yet acknowledged"),
 }
 
 

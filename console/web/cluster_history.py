@@ -174,7 +174,7 @@ class ClusterHistory:
         since, why = self._silent.get(node, (0.0, ""))
         if not is_there and time.monotonic() - since < SILENT_S:
             return NodeParts([], [Missing(node, why)])
-        assert visitor.ask is not None, "a node's console can always query its peers"
+        assert visitor.ask is not None, "a console that runs on a cluster node must be able to query the other nodes"
         try:
             found = _decoded(node, await visitor.ask(node, path), kind)
         except Failure as error:

@@ -74,7 +74,7 @@ _ANSWERS: dict[str, tuple[str, type]] = {
     "/jobs/{name}": ("The progress and result of an action", Job),
     "/what-if": ("Simulate cluster events", Supposed),
     "/drill": ("The predicted effect of losing each node, link or fence device", Losses),
-    "/drafts/{draft}": ("A draft with its changes, problems and conflicts", DraftView),
+    "/drafts/{draft}": ("A configuration draft with its changes, problems and conflicts", DraftView),
     "/drafts/{draft}/effects": ("Preview a draft", Shown),
     "/drafts/{draft}/commit": ("Apply a draft", Job),
     "/history": ("Event timeline", Story),

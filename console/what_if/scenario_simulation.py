@@ -112,11 +112,11 @@ def _sentence(
     steps: Sequence[Supposition], missing: list[str], waits: list[str], disturbed: list[str], *, moved: bool
 ) -> str:
     if not steps:
-        return "No events have been added yet"
+        return "No events have been added yet to the simulation"
     if missing:
         return f"No: {_some(missing)} would be down"
     if waits:
-        return f"Not automatically: no device can fence {', '.join(waits)}"
+        return f"Not automatically: no device can fence {', '.join(waits)}, so failover would need an administrator"
     if disturbed:
         which = (
             (f"{len(disturbed)} services on unaffected nodes") if disturbed[1:] else "one service on an unaffected node"

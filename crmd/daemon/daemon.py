@@ -385,7 +385,9 @@ class ControllerDaemon:
             case Note():
                 self._log.note(effect)
             case SetTimer() | CancelTimer():
-                raise AssertionError("timer effects must be handled by the event pump")
+                raise AssertionError(
+                    "requests to set or cancel a timer must be handled by the event pump, not by the daemon"
+                )
             case _:
                 assert_never(effect)
 

@@ -60,7 +60,7 @@ async def _run(module: str, question: bytes) -> Inspected:
             code = await asyncio.wait_for(process.wait(), INSPECTION_S)
             errors = os.pread(err.fileno(), _ERROR_BYTES_MAX, max(0, os.fstat(err.fileno()).st_size - _ERROR_BYTES_MAX))
         except TimeoutError:
-            code, errors = exit_codes.TIMEOUT, f"the check did not finish within {INSPECTION_S} s".encode()
+            code, errors = exit_codes.TIMEOUT, f"the health check did not finish within {INSPECTION_S} s".encode()
         finally:
             if process.returncode is None:
                 with suppress(ProcessLookupError):

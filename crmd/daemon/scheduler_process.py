@@ -185,7 +185,7 @@ class SchedulerProcess:
             self._seen(reply)
             return
         if not self._outstanding or self._outstanding[0].request != reply.request:
-            raise WireError(f"the reply to request {reply.request} is out of sequence")
+            raise WireError(f"the scheduler's reply to request {reply.request} is out of sequence")
         self._outstanding.popleft()
         self._restart_timeout()
         match reply:

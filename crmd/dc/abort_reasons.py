@@ -72,11 +72,15 @@ def _reason(change: Change) -> str:
             return f"the state of {node} was removed"
         case OperationRecorded():
             pending = change.status == OperationStatus.PENDING
-            return "" if pending else f"a result of {change.operation_key} on {change.node} was written by hand"
+            return (
+                ""
+                if pending
+                else (f"a result of {change.operation_key} on {change.node} was written by hand into the CIB")
+            )
         case OperationForgotten(node, resource):
-            return f"a result of {resource} on {node} was removed"
+            return f"an operation result of {resource} on {node} was removed from the CIB"
         case ResourceHistoryRemoved(node, resource):
-            return f"the history of {resource or 'all resources'} on {node} was removed"
+            return f"the operation history of {resource or 'all resources'} on {node} was removed"
         case AttributeChanged(node, name):
             return f"attribute {name} of {node} changed"
         case AttributesRemoved(node):

@@ -490,7 +490,7 @@ class Coordinator:
             self._outbox.write(Upkeep("disable have-watchdog"), requests, force=True)
             return
         if requests := self._cib.stray_states():
-            self._outbox.write(Upkeep("move node states to their new IDs"), requests)
+            self._outbox.write(Upkeep("move node_state entries in the CIB to their nodes' new IDs"), requests)
             return
         self.private.clear_stale_remote_nodes()
         if requests := self.remotes.upkeep(self._quorum):
@@ -636,7 +636,14 @@ class Coordinator:
             going = [name for name, mark in marks if other_cluster_manager.is_about_to_go(mark, self._generation(name))]
             probed = (name for name in self.register.probed() if not self._withheld.may_include_probe(name))
             if requests := self._cib.clear_marks(name for name in probed if name not in going):
-                self._outbox.write(Upkeep("clear the marks of probed nodes"), requests, force=True)
+                self._outbox.write(
+                    Upkeep(
+                        "delete the attributes that record leftover resources or another cluster manager on "
+                        "probed nodes"
+                    ),
+                    requests,
+                    force=True,
+                )
         wait = self._cib.options().cluster_recheck_interval_ms
         graph = self.execution.graph
         if graph is not None and graph.recheck_at is not None:

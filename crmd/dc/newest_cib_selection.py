@@ -22,7 +22,7 @@ def chosen_member(candidates: list[JoinMember], me: str) -> JoinMember:
 
 
 def _point(entry: JoinMember) -> HistoryPoint:
-    assert entry.request is not None, "a candidate must have sent a join request"
+    assert entry.request is not None, "a node whose CIB may be chosen as the newest must have sent a join request"
     return entry.request.point
 
 

@@ -165,7 +165,7 @@ class Election:
         """End the election because a DC of this round made an offer. A later round is entered without voting."""
         if round_ > self._round:
             self._round = round_
-            self._outbox.put(RoundBegan(round_, "received a join offer for a later round"))
+            self._outbox.put(RoundBegan(round_, "received a join offer for a later DC election round"))
         self._end()
 
     def peer(self, node: str, up: bool, now: Milliseconds) -> None:

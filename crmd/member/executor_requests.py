@@ -33,9 +33,9 @@ from lrmd.messages import (
 class Ending(Enum):
     """The further processing that an operation result needs."""
 
-    ANSWERED = "reported to the DC and not recorded in the history"
-    HISTORY = "to be recorded in the CIB"
-    OWN = "requested by this node and to be recorded in the CIB"
+    ANSWERED = "the result is reported to the DC and not recorded in the operation history"
+    HISTORY = "the operation result must be recorded in the CIB"
+    OWN = "this node requested the operation, and the result must be recorded in the CIB"
 
 
 @dataclass(slots=True)

@@ -99,7 +99,7 @@ class FencingChecks:
         self._connected = False
         self._agents.lost()
         if self._waiting:
-            self._give_up("the executor died during the test")
+            self._give_up("the executor died during the test of the fencing devices")
 
     def _begin(self, now: Milliseconds) -> None:
         configured = devices_of(self._cib.document, concurrent=True)

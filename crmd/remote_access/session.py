@@ -142,7 +142,9 @@ async def hand_over(outside: Streams, known: Authenticated, address: str, contro
     try:
         inside.send(ActFor(0, known.user, known.program, address))
         answer = decode_reply(await inside.receive(_CHUNK))
-        assert isinstance(answer, Done | Failed), "ActFor is answered with Done or Failed"
+        assert isinstance(answer, Done | Failed), (
+            "the controller must answer an ActFor request (act as another user) with Done or Failed"
+        )
         outside.send(answer)
         if isinstance(answer, Failed):
             return  # The user has too many connections.

@@ -131,7 +131,7 @@ def _files(change: FileChange | None) -> str:
         case SetTimes(keepalive_ms, deadtime_ms):
             return f"keepalive {keepalive_ms}ms, deadtime {deadtime_ms}ms"
         case MeasureTimes(on):
-            return "measure pauses and round trips" if on else "stop measuring pauses and round trips"
+            return "measure pauses and round trips" if on else "stop measuring node pauses and network round-trip times"
         case PutRingFiles(boxes=boxes):
             return "install a new Corosync key" if boxes else "replace corosync.conf"
         case None:

@@ -138,7 +138,7 @@ def _check_attribute(request: UpdateAttribute, asker: _Caller) -> None:
             raise _Forbidden("change permanent attributes of other nodes")
         # An nvpair's ID is built from its set's name and its own, so it could collide with a certificate's.
         if name.lower().endswith(CERTIFICATE) or request.set_name:
-            raise _Forbidden("change a certificate, or name a set of permanent attributes")
+            raise _Forbidden("change a certificate, or specify the attribute set of a permanent node attribute")
     if (_STEERING.fullmatch(name) or request.node == asker.bundle) and request.node != asker.node():
         raise _Forbidden(f"change the attribute {name} of other nodes")
     names = _names(asker.document, request) if request.value is not None else []

@@ -179,7 +179,7 @@ def divergences(session: ShellSession, arguments: list[str]) -> None:
         version = f"version {'.'.join(map(str, each.version))}, " if any(each.version) else ""
         session.out(f"{each.path}: {version}saved {when}: {each.reason}")
     if not kept:
-        session.info("this node has no conflicting copies of the configuration; other nodes keep their own")
+        session.info("this node has no conflicting copies of the configuration; other nodes keep their own copies")
         return
     session.info(
         "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"

@@ -94,7 +94,7 @@ def _transfer_tickets(session: ShellSession, left: Document) -> None:
 
     On timeout, raise CommandError with the commands to run manually.
     """
-    until, why = time.monotonic() + _JOINS_S_MAX, "this node has not joined the others"
+    until, why = time.monotonic() + _JOINS_S_MAX, "this node has not joined the other nodes"
     while ticket_transfer.marks(left):
         try:
             ours = Document.from_bytes(session.backend.read())

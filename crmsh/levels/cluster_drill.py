@@ -56,7 +56,10 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         session.out(_json(forecast) if "--json" in arguments else "\n".join(forecast_output.table(forecast)))
         losses = [each for each in forecast.losses if each.kind != "pair"]
     for name in sorted(accepted - {each.title for each in losses}):
-        session.warning(f"drill: {_ACCEPT} '{name}' has no effect, because the forecast has no such single loss")
+        session.warning(
+            f"drill: {_ACCEPT} '{name}' has no effect, because the forecast has no such single loss of a "
+            "node, link or device"
+        )
     if wrong := [each.title for each in losses if each.level == WRONG and each.title not in accepted]:
         options = (word for title in (*sorted(accepted), *wrong) for word in (_ACCEPT, title))
         command = shlex.join(["crm", "cluster", "drill", *arguments, *options])
@@ -76,7 +79,9 @@ def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
             continue
         value = value if has_value else next(words, "")
         if not value.strip() or value.startswith("-"):
-            raise CommandError(f"drill: {_ACCEPT} needs a loss from the first column, such as 'link eth0'")
+            raise CommandError(
+                f"drill: {_ACCEPT} needs a loss from the first column of the drill's output, such as 'link eth0'"
+            )
         accepted.add(value)
     return accepted, others
 

@@ -78,7 +78,9 @@ def _parse_arguments(arguments: list[str]) -> tuple[float, int]:
         expected = f"a number of simulated hours, such as 24 or 0.5, up to {HOURS_MAX}"
         raise CommandError(f"drill: --random '{hours}': expected {expected}")
     if seed is not None and not re.fullmatch(r"[0-9]{1,18}", seed):
-        raise CommandError(f"drill: --seed '{seed}': expected an integer, as printed with a finding")
+        raise CommandError(
+            f"drill: --seed '{seed}': expected an integer, as printed with a finding of an earlier random drill"
+        )
     return float(hours or 0), int(seed) if seed is not None else secrets.randbelow(SEEDS)
 
 

@@ -163,13 +163,14 @@ def _native_stack_obstacles(document: Document) -> Iterator[Finding]:
             yield Finding(f"resource {each.get('id')} is {what}, which requires Corosync", "stop and delete it first")
     if model := run_step(cluster_stack_switch.ring).quorum_device:
         yield Finding(
-            f"a quorum device ({model}) is configured", "remove it first; you can replace it with an arbiter afterwards"
+            f"a quorum device ({model}) is configured",
+            "remove the quorum device first; you can replace it with an arbiter afterwards",
         )
     # sbd always joins a process group, and is restarted with the node.
     if others := sorted(name for name in run_step(cpg_groups.query_groups) if not name.startswith((GROUP, "sbd:"))):
         yield Finding(
             f"other programs use Corosync (process groups {', '.join(others)})",
-            "run 'corosync-cpgtool' to see on which nodes",
+            "run 'corosync-cpgtool' to see on which nodes these programs run",
         )
 
 

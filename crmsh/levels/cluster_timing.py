@@ -68,8 +68,8 @@ def _show_measurements(session: ShellSession, client: Client) -> None:
     proposal = propose(nodes)
     if left_ms := missing_ms(nodes):
         session.info(
-            f"run this command again in {human_duration(-(-left_ms // 60_000) * 60)}: a proposal requires one hour "
-            "of measurements"
+            f"run this command again in {human_duration(-(-left_ms // 60000) * 60)}: a deadtime proposal "
+            "requires one hour of measurements"
         )
     else:
         session.out(
@@ -137,7 +137,7 @@ def _set(session: ShellSession, given_ms: int | None) -> None:
 def _off(session: ShellSession, client: Client) -> None:
     nodes, _ = times_of(client)
     if session.dry_run:
-        session.info(f"{', '.join(nodes)} would stop measuring and discard the measurements")
+        session.info(f"{', '.join(nodes)} would stop measuring heartbeat timing and discard the measurements")
         return
     measure(client, on=False)
-    session.info(f"{', '.join(nodes)}: measuring has stopped; the timeouts are unchanged")
+    session.info(f"{', '.join(nodes)}: heartbeat timing is no longer measured; the timeouts are unchanged")

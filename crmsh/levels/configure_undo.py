@@ -43,7 +43,9 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
     for each in checkpoints_of(versions[:CHECKPOINTS_SHOWN]):
         listed = ", ".join(each.changed[:6]) + (", …" if len(each.changed) > 6 else "")
         written = f", committed {each.written}" if each.written else ""
-        session.out(f"{each.number:>3}  version {each.version}{written}; then changed: {listed or 'the CIB header'}")
+        session.out(
+            f"{each.number:>3}  version {each.version}{written}; the next commit changed: {listed or 'the CIB header'}"
+        )
     session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
 
 

@@ -44,7 +44,7 @@ OWN = "console.pem"
 """The certificate's file name in the ha.cf directory, where `console.privileged.certificate` reads it."""
 _CERTIFICATE_USAGE = "console certificate FILE | --remove"
 _EXPECTED = "expected a PEM file with the unencrypted private key, the certificate and any intermediate certificates"
-_SOON = "the console will use it within a minute"
+_SOON = "the console will use the certificate within a minute"
 
 
 # `crm console token`: tokens for the REST API.

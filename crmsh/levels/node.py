@@ -371,7 +371,7 @@ LEVEL = Level(
             "add",
             _with_command_errors(add),
             "add NODE…",
-            "give a new node a vote",
+            "give a new node a quorum vote",
             minimum=1,
             changes=True,
             example="add n3",

@@ -127,7 +127,7 @@ def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
                 f"root@{node}:{directory.parent}/"
             )
         else:
-            session.out(f"{node}: has the same certificates and users")
+            session.out(f"{node}: has the same certificates and users as this node")
     return list(refused)
 
 

@@ -114,6 +114,8 @@ def clear_resource(session: ShellSession, arguments: list[str]) -> None:
     def change(copy: WorkingCopy) -> list[str]:
         name = find_resource(copy, arguments[0]).get("id", "")
         removed = clear(copy, name, arguments[1] if len(arguments) > 1 else "")
-        return [f"{identifier} was removed" for identifier in removed] or [f"there was nothing to clear for '{name}'"]
+        return [f"{identifier} was removed" for identifier in removed] or [
+            f"there was nothing to clear for '{name}': no matching move or ban constraint exists"
+        ]
 
     edit_and_report(session, change)

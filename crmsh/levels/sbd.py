@@ -52,9 +52,9 @@ _PROPERTIES = ("stonith-enabled", "stonith-timeout")
 _TIMEOUT, _WATCHDOG, _DISK = "-timeout", "watchdog-device", "device"
 _HELP = {
     "watchdog-timeout": "seconds without disk access after which a node resets itself",
-    "msgwait-timeout": "seconds until a message is considered delivered (at least twice watchdog-timeout)",
-    "allocate-timeout": "seconds to wait for a slot on a disk",
-    "loop-timeout": "seconds between reads of a disk",
+    "msgwait-timeout": "seconds until an SBD fencing message is considered delivered (at least twice watchdog-timeout)",
+    "allocate-timeout": "seconds to wait for a node's message slot on an SBD disk",
+    "loop-timeout": "seconds between reads of an SBD disk",
     _DISK: "a shared disk; repeat for each disk",
     _WATCHDOG: "the watchdog that sbd uses, such as /dev/watchdog",
 }
@@ -373,7 +373,7 @@ def _restrict_fence_devices(session: ShellSession, disks: list[str]) -> None:
             kept = [disk for disk in written if disk in disks]
             if not kept:
                 # The nodes may not watch the new disks yet, so a message written there would reset no node.
-                text = f"run 'crm sbd status' to see when and how to add {', '.join(disks)} to it"
+                text = f"run 'crm sbd status' to see when and how to add {', '.join(disks)} to the fence device"
                 raise CommandError(f"fence device '{name}' would have no disk left: {text}")
             copy.set_value(f"{name}.devices", ",".join(kept))
 

@@ -134,7 +134,10 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
         "--stop": "live drill: stop the cluster on a node",
         "--reset": "live drill: fence a node",
     }
-    chance = {"--random": "simulate HOURS of random faults", "--seed": "replay the simulation with seed NUMBER"}
+    chance = {
+        "--random": "simulate HOURS of random faults",
+        "--seed": "replay the random drill simulation with seed NUMBER",
+    }
     if not chance.keys().isdisjoint(before):
         left = {} if before[-1] in chance else chance | {"--json": "JSON output"}
         return [Completion(word, about) for word, about in left.items() if word not in before]
@@ -148,11 +151,13 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
             "--json": "JSON output",
             **({} if before else steps | chance),
         }
-        options["--accept"] = "exclude a LOSS from the exit status"
+        options["--accept"] = (
+            "accept the risk of losing a node, link or device (LOSS), so that it does not affect the exit status"
+        )
         nodes = source(session, "node")
     else:
         options = {
-            "--ask": "a command that checks a service",
+            "--ask": "a command that checks a service during a live drill",
             "--json": "JSON output",
             "--dry-run": "only check the preconditions",
         }

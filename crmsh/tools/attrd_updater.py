@@ -21,7 +21,13 @@ TOOL = Tool(
     "set, query and delete transient node attributes",
     (
         Option("name", ("-n", "--name"), "name of the attribute", REQUIRED, "NAME"),
-        Option("pattern", ("-P", "--pattern"), "with -U or -D: all attributes that match", REQUIRED, "REGEX"),
+        Option(
+            "pattern",
+            ("-P", "--pattern"),
+            "with -U or -D: update or delete all attributes whose names match REGEX",
+            REQUIRED,
+            "REGEX",
+        ),
         Option("update", ("-U", "--update", "-v"), "set this value", REQUIRED, "VALUE"),
         Option("update-both", ("-B", "--update-both"), "same as --update", REQUIRED, "VALUE"),
         Option("update-delay", ("-Y", "--update-delay"), "ignored: pass --delay with each update"),
@@ -31,7 +37,7 @@ TOOL = Tool(
         Option("delay", ("-d", "--delay"), "write only after the attribute is stable for TIME", REQUIRED, "TIME"),
         Option("set", ("-s", "--set"), "the attribute set to write to", REQUIRED, "ID"),
         Option("node", ("-N", "--node"), "the node (default: this one)", REQUIRED, "NODE"),
-        Option("all", ("-A", "--all"), "print the value of every node"),
+        Option("all", ("-A", "--all"), "print the attribute's value on every node"),
         Option("lifetime", ("-l", "--lifetime"), "lifetime: reboot or forever", REQUIRED, "WHEN"),
         Option(
             "private", ("-p", "--private"), "keep a new attribute out of the CIB, so that it does not affect placement"
@@ -39,7 +45,7 @@ TOOL = Tool(
         Option("wait", ("-W", "--wait"), "ignored: the tool always waits for the update", REQUIRED, "WHERE"),
         Option("utilization", ("-z", "--utilization"), ""),
         Option("quiet", ("-q", "--quiet"), "print the value only"),
-        Option("section", ("-S",), "ignored, as is a section name after it"),
+        Option("section", ("-S",), "ignored, together with any section name that follows the option"),
     ),
     words=True,
     refused={"utilization": "utilization attributes are permanent: use 'crm_attribute --utilization'"},

@@ -55,7 +55,9 @@ TOOL = Tool(
     (
         Option("readable", ("-m",), "print human-readable sentences"),
         Option("details", ("-v",), "with hbstatus, listnodes and listhblinks: also print the state"),
-        Option("ping", ("-p",), "with listnodes: ping nodes only; with hbparameter: precedes NAME"),
+        Option(
+            "ping", ("-p",), "with listnodes: list only ping nodes; with hbparameter: give the parameter as -p NAME"
+        ),
         Option("normal", ("-n",), "with listnodes: normal nodes only"),
     ),
     usage="SUB-COMMAND [options] [NAME ...]",

@@ -17,7 +17,7 @@ from ipc.text.integer_parsing import is_number
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.tool_error import Failure
 
-_ONLY_READ = "the keys are read-only; use 'crm' to configure this cluster"
+_ONLY_READ = "the cmap keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]
 _UNBLOCK_POLLS = 10
 """How often to poll for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
@@ -31,7 +31,7 @@ TOOL = Tool(
         Option("track-prefix", ("-T",), "like -t, for all keys with these prefixes"),
         Option("map", ("-m",), "the map to read; only icmap is supported", REQUIRED, "MAP"),
         Option("binary", ("-b",), "ignored: no value is binary"),
-        Option("set", ("-s",), f"supports only '{' '.join(_UNBLOCK)}', for 'pcs quorum unblock'"),
+        Option("set", ("-s",), f"set a key; supports only '{' '.join(_UNBLOCK)}', for 'pcs quorum unblock'"),
         Option("delete", ("-d",), ""),
         Option("delete-prefix", ("-D",), ""),
         Option("load", ("-p",), "", REQUIRED, "FILE"),

@@ -15,7 +15,7 @@ TOOL = Tool(
     "show the members as a Corosync process group",
     (
         Option("delimiter", ("-d",), "print one line per member, with this field delimiter", REQUIRED, "CHARACTER"),
-        Option("names", ("-n",), "print only the name of the group"),
+        Option("names", ("-n",), "print only the name of the process group"),
         Option("plain", ("-e",), "ignored: the group name needs no escaping"),
         Option("version", ("-V", "--version"), "print the version"),
         Option("verbose", ("--verbose",), "ignored"),

@@ -32,7 +32,7 @@ OPTIONS = (
     Option("inhibit", ("-!", "--inhibit-policy-engine"), ""),
     Option("quiet", ("-q", "--quiet", "-Q"), "print the value only"),
     Option("resource", ("-r", "--resource", "--resource-id"), "the resource", REQUIRED, "RSC"),
-    Option("operation", ("--operation",), "fail counts of this operation only", REQUIRED, "NAME"),
+    Option("operation", ("--operation",), "select only the fail counts of this operation", REQUIRED, "NAME"),
     Option("interval", ("-I", "--interval"), "the interval of the operation", REQUIRED, "TIME"),
 )
 REFUSED = {"inhibit": "the scheduler runs after every change: set maintenance-mode=true while you make your changes"}

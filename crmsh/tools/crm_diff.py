@@ -23,9 +23,11 @@ TOOL = Tool(
     "crm_diff",
     "compare two configurations, or apply a patch",
     (
-        Option("original", ("-o", "--original"), "read the original from FILE (- is standard input)", REQUIRED, "FILE",
+        Option("original", ("-o", "--original"), "read the original document from FILE (- is standard input)",
+               REQUIRED, "FILE",
                section=_X),
-        Option("original-string", ("-O", "--original-string"), "the original as an XML string", REQUIRED, "XML",
+        Option("original-string", ("-O", "--original-string"), "the original document as an XML string", REQUIRED,
+               "XML",
                section=_X),
         Option("new", ("-n", "--new"), "compare with the document in FILE", REQUIRED, "FILE", section=_O),
         Option("new-string", ("-N", "--new-string"), "compare with this XML string", REQUIRED, "XML", section=_O),

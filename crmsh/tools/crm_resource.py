@@ -58,7 +58,7 @@ TOOL = Tool(
     "query and manage cluster resources",
     (
         Option("list", ("-L", "--list"), "print all resources with their state", section=_Q),
-        Option("list-raw", ("-l", "--list-raw"), "print the ids of all instances", section=_Q),
+        Option("list-raw", ("-l", "--list-raw"), "print the ids of all resource instances", section=_Q),
         Option("list-cts", ("-c", "--list-cts"), "same as --list-raw", section=_Q),
         Option("list-operations", ("-O", "--list-operations"), "print active operations", section=_Q),
         Option("list-all-operations", ("-o", "--list-all-operations"), "print all operations", section=_Q),
@@ -93,7 +93,7 @@ TOOL = Tool(
         Option("delete", ("-D", "--delete"), "remove a resource from the configuration (with -t)", section=_C),
         Option("resource", ("-r", "--resource"), "the resource", REQUIRED, "RSC", section=_O),
         Option("node", ("-N", "--node", "-H", "--host-uname"),
-               "the node; rejected by commands that are not node-specific", REQUIRED, "NODE", section=_O),
+               "the node to act on; rejected by commands that are not node-specific", REQUIRED, "NODE", section=_O),
         Option("recursive", ("--recursive",), "with --meta: also change colocated resources", section=_O),
         Option("resource-type", ("-t", "--resource-type"), "with --delete: primitive, group, clone or bundle", REQUIRED,
                "TYPE", section=_O),

@@ -27,7 +27,7 @@ TOOL = Tool(
         Option("check", ("-c", "--check"), "check the rules that --rule names", section=_M),
         Option("xml-text", ("-X", "--xml-text"), "use the XML in TEXT (- is standard input) instead of the CIB",
                REQUIRED, "TEXT", section=_D),
-        Option("date", ("-d", "--date"), "check at this time instead of now", REQUIRED, "DATE", section=_D),
+        Option("date", ("-d", "--date"), "check the rules at this time instead of now", REQUIRED, "DATE", section=_D),
         Option("rule", ("-r", "--rule"), "the rule's id; may be given several times", REQUIRED, "ID", section=_D),
     ),
     words=True,

@@ -27,7 +27,7 @@ TOOL = Tool(
         Option("quiet", ("-q", "--quiet"), "print minimal output"),
     ),
     words=True,
-    refused={"ipc-name": "connections to the controller have no names; omit this option"},
+    refused={"ipc-name": "the controller's IPC endpoint cannot be selected by name; omit this option"},
 )
 
 

@@ -37,13 +37,14 @@ TOOL = Tool(
         Option("period", ("-p", "--period"), "a period, such as 2026-060/P1M", REQUIRED, "PERIOD", section=_C),
         Option("duration", ("-D", "--duration"), "a duration, such as P1M; with a date, also print the end time",
                REQUIRED, "DURATION", section=_C),
-        Option("expected", ("-E", "--expected"), "fail unless the date, or the duration's end, is TEXT", REQUIRED,
+        Option("expected", ("-E", "--expected"),
+               "exit with an error unless the date, or the end time of the duration, equals TEXT", REQUIRED,
                "TEXT", section=_C),
         Option("seconds", ("-s", "--seconds"), "as seconds since 0001-01-01", section=_M),
         Option("epoch", ("-S", "--epoch"), "as seconds since 1970-01-01", section=_M),
-        Option("local", ("-L", "--local"), "in the original time zone instead of UTC", section=_M),
-        Option("ordinal", ("-O", "--ordinal"), "with the day of the year", section=_M),
-        Option("week", ("-W", "--week"), "with week and day of the week", section=_M),
+        Option("local", ("-L", "--local"), "show the date in the original time zone instead of UTC", section=_M),
+        Option("ordinal", ("-O", "--ordinal"), "show the date with the day of the year", section=_M),
+        Option("week", ("-W", "--week"), "show the date with the week number and the day of the week", section=_M),
     ),
 )  # fmt: skip
 _FORMS = (("seconds", SECONDS), ("epoch", EPOCH), ("week", WEEK), ("ordinal", ORDINAL))

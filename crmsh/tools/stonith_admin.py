@@ -69,10 +69,10 @@ TOOL = Tool(
     ),
     refused={
         "delay": "set the device parameter pcmk_delay_base instead",
-        "register": "devices are resources of class stonith: use 'crm configure primitive'",
-        "deregister": "devices are resources of class stonith: use 'crm configure delete'",
-        "register-level": "levels are part of the configuration: use 'crm configure fencing_topology'",
-        "deregister-level": "levels are part of the configuration: use 'crm configure fencing_topology'",
+        "register": "fence devices are resources of class stonith: use 'crm configure primitive'",
+        "deregister": "fence devices are resources of class stonith: use 'crm configure delete'",
+        "register-level": "fencing levels are part of the configuration: use 'crm configure fencing_topology'",
+        "deregister-level": "fencing levels are part of the configuration: use 'crm configure fencing_topology'",
     },
 )  # fmt: skip
 _ACTIONS: dict[str, Literal["off", "on", "reboot"]] = {"fence": "off", "reboot": "reboot", "unfence": "on"}

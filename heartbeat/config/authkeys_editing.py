@@ -29,7 +29,7 @@ def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
 def with_active_key(data: bytes, keys: AuthKeys, number: int) -> bytes:
     """Return the file content with key `number` as the active key. Raises CannotChange."""
     if number not in keys.keys:
-        raise CannotChange(f"key {number} does not exist on this node")
+        raise CannotChange(f"key {number} does not exist on this node (in authkeys)")
     if number == keys.active.number:
         return data
     lines = data.splitlines(keepends=True)

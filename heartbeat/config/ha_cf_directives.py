@@ -336,7 +336,7 @@ UNSUPPORTED: dict[str, str] = {
     "quorum_server": "use the arbiter directive to add a tiebreaker to a two-node cluster",
     "apiauth": _NO_CLIENTS,
     "use_apphbd": _NO_CLIENTS,
-    "hbgenmethod": "generation numbers are always stored on disk",
+    "hbgenmethod": "node generation numbers are always stored on disk",
     "use_logd": _OTHER_LOG,
     "conn_logd_time": _OTHER_LOG,
     "syslogmsgfmt": _OTHER_LOG,

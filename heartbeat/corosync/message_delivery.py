@@ -161,13 +161,13 @@ class GroupDelivery:
         if carried.view < number or inbox is None or inbox.is_broken:
             return []
         if carried.serial != inbox.serial + 1:
-            return self._break(sender, "some of its messages were lost")
+            return self._break(sender, "some of the peer's messages were lost")
         inbox.serial = carried.serial
         if carried.to and self._me.name not in carried.to:
             return []
         inbox.held_bytes += len(carried.payload)
         if inbox.held_bytes > 2 * self._message_max:
-            return self._break(sender, f"more than {2 * self._message_max} bytes of its messages await delivery")
+            return self._break(sender, f"more than {2 * self._message_max} bytes of the peer's messages await delivery")
         if carried.more or inbox.pieces:
             inbox.pieces += carried.payload
             if carried.more:
@@ -216,7 +216,9 @@ class GroupDelivery:
         for sender in [sender for sender, at in due.items() if at <= now]:
             for link in [link for link, peer in self._links.items() if peer == sender]:
                 effects += self.stream(PeerLinkDown(sender, link), now)
-                effects.append(CloseLink(sender, link, "an announced message did not arrive"))
+                effects.append(
+                    CloseLink(sender, link, "a large message that the peer announced through Corosync did not arrive")
+                )
             effects += self._break(sender, "a large message did not arrive over its TCP stream")
         later = [at for at in due.values() if at > now]
         return [*effects, SetTimer(STREAM_TIMER, Milliseconds(min(later)))] if later else effects

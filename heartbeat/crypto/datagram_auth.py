@@ -54,7 +54,7 @@ class DatagramSealer:
     def seal(self, payload: bytes) -> bytes:
         """Return an authenticated datagram with the payload and the next sequence number."""
         self._sequence += 1
-        assert self._sequence < _LAST_SEQUENCES, "no sequence is used twice under one key"
+        assert self._sequence < _LAST_SEQUENCES, "a packet sequence number must not be used twice with the same key"
         return self._seal_as(self._sequence, payload)
 
     def seal_last(self, payloads: Iterable[bytes]) -> tuple[bytes, ...]:
@@ -121,7 +121,7 @@ class DatagramOpener:
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
         """Register a sender after the first authenticated datagram of an incarnation, or the first with a new key."""
         if known is not None and member == known.member and salt != known.salt:
-            raise DatagramRefused(f"two different senders use the name {member.name} and the same generation")
+            raise DatagramRefused(f"two different senders use the name {member.name} and the same generation number")
         if known is not None and member == known.member:
             known.number, known.seal = number, seal  # the sender switched keys; its sequence numbers continue
             return known

@@ -233,7 +233,8 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         since = Milliseconds(now - self._config.deadtime)
         links = [
             LinkStatus(
-                link.name + (" (removed from ha.cf; open until no node needs it)" if link.retired else ""),
+                link.name
+                + (" (removed from ha.cf; the link stays open until no node needs it)" if link.retired else ""),
                 link.peers_heard(since),
                 link.narrow_paths(),
                 ((self._place.name, link.local), *((name, last.address) for name, last in link.heard.items())),

@@ -112,7 +112,7 @@ class Pings:
 
     def _is_external(self, address: str) -> bool:
         """Return whether an address is outside the cluster, and warn once if it is not."""
-        reason = "it belongs to a cluster node" if self._is_peer(address) else ""
+        reason = "the address belongs to a cluster node" if self._is_peer(address) else ""
         if not reason and _is_own(address):
             reason = "it belongs to this node"
         if reason and address not in self._told_useless:

@@ -108,7 +108,7 @@ class Session:
             return
         if peer is None or peer.member != member:
             peer = self._replace(member, effects)
-        assert link not in peer.links, "the shell gives every connection a number of its own"
+        assert link not in peer.links, "each connection to a peer must have a unique connection number"
         peer.links.append(link)
         effects.append(SendSegment(member, link, Resume(received=peer.inbound.received)))
 
@@ -194,7 +194,9 @@ class Session:
             effects.append(Delivered(peer.member, view, payload))
         elif view > self._newest_view:
             if not peer.inbound.hold(view, payload):
-                reason = f"it sent more than {self._message_max} bytes for a membership that this node has not joined"
+                reason = (
+                    f"the peer sent more than {self._message_max} bytes for a membership that this node has not joined"
+                )
                 effects.append(StreamBroken(peer.member, reason))
         else:
             effects.append(

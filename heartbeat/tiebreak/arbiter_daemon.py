@@ -127,7 +127,10 @@ class ArbiterServer:
             text = (
                 f"Granted the vote to {vote.holder} (cluster nodes: {pair})"
                 if vote.holder
-                else (f"The vote is free because the nodes have reconnected (cluster nodes: {pair})")
+                else (
+                    "The arbiter's vote is no longer assigned to either node because the nodes have "
+                    f"reconnected (cluster nodes: {pair})"
+                )
             )
             self.note(Note("notice", "arbiter.vote", text, {"holder": vote.holder}))
 
@@ -204,7 +207,9 @@ def _serve(served: ArbiterServer, sock: socket.socket, keys_path: Path) -> None:
         try:
             answer = served.answer(data, with_port(sender, source[1]))
         except OSError as error:
-            served.note(Note("critical", "arbiter.disk", f"Exiting because the vote cannot be saved: {error}"))
+            served.note(
+                Note("critical", "arbiter.disk", f"Exiting because the arbiter's vote cannot be saved: {error}")
+            )
             return
         if answer is not None:
             try:

@@ -69,7 +69,9 @@ class DurableStateTracker:
 
     def _save(self, state: DurableState) -> Persist:
         assert state.generation >= self._asked.generation, "the generation never decreases"
-        assert state.voted >= self._asked.voted, "the reserved view number never decreases"
+        assert state.voted >= self._asked.voted, (
+            "the highest membership view number reserved on disk must never decrease"
+        )
         self._token += 1
         self._asked = state
         self._waiting[self._token] = state

@@ -521,7 +521,9 @@ class Membership:
         for name in again:
             heartbeat = self._detector.heard.get(name)
             if heartbeat is not None and name not in safe:
-                effects += self._detector.suspect(heartbeat.sender, "it does not respond to membership proposals", now)
+                effects += self._detector.suspect(
+                    heartbeat.sender, "the node does not respond to membership proposals", now
+                )
         return effects
 
     def _drop(self, reason: str, now: Milliseconds) -> list[MembershipEffect]:
@@ -541,6 +543,6 @@ def _note_failed(failed: RoundFailed) -> Note:
     elif failed.missing:
         why = f"no reply from {', '.join(failed.missing)}"
     else:
-        why = "this node's own vote is not on disk yet"
+        why = "this node's own vote for the proposal is not on disk yet"
     text = f"The proposed membership {failed.view.number} ({', '.join(failed.view.names)}) was not agreed: {why}"
     return Note("info", "view.round_failed", text, {"view": failed.view.number})

@@ -196,7 +196,7 @@ class Agreement:
 
     def _count_own_vote(self, ballot: Ballot, now: Milliseconds) -> list[AgreementEffect]:
         assert self._promises.covers(ballot.view.number), "a vote counts only once it is on disk"
-        assert ballot.view.number > self._voted, "a node votes at most once for each view number"
+        assert ballot.view.number > self._voted, "a node must vote at most once for each membership view number"
         ballot.cast = True
         self._voted = ballot.view.number
         self._open[view_id(ballot.view)] = (ballot.view, now)

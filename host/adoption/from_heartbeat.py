@@ -172,7 +172,7 @@ def migration_objections(classic: HeartbeatCluster) -> Iterator[Finding]:
         yield Finding(text, "on all nodes, remove the watchdog line from ha.cf and run 'systemctl reload heartbeat'")
     if classic.held == heartbeat_control.CHANGING:
         yield Finding(
-            "Heartbeat is currently starting or moving services", "wait until it has finished, then try again"
+            "Heartbeat is currently starting or moving services", "wait until Heartbeat has finished, then try again"
         )
     elif classic.active and classic.runs(here=True):
         names = ", ".join(classic.active)

@@ -77,7 +77,7 @@ def _lost_quorum(quorum: QuorumSettings, ring: RingNow, offline: list[str]) -> I
         way = (
             (f"start {', '.join(offline)} first, or remove the nodes that no longer exist")
             if offline
-            else "check the votes in the file"
+            else "check the votes in corosync.conf"
         )
         yield Risk("quorum", f"{text}, and would stop all services: {way}")
     if quorum.device and ring.startup_options and not quorum.startup_errors:

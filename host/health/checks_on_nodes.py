@@ -37,7 +37,9 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> lis
     if status.summary.fencing_enabled:
         found += about_last_test(backend.parsed(), last_test(backend))
     found += about_replication(status, data, is_live=True)
-    passed = Finding.of(WELL, "surroundings.ok", "no conflicting units, processes or addresses, and no full disks")
+    passed = Finding.of(
+        WELL, "surroundings.ok", "no conflicting systemd units, processes or addresses, and no full disks"
+    )
     return [*found, *(about_surroundings(backend, found) or [passed])]
 
 

@@ -24,7 +24,7 @@ def about_files(rings: Rings) -> Iterator[Finding]:
             yield replace(finding, text=f"{node}: {ring.trouble}")
     keys = _differing_groups(rings, lambda ring: ring.key if ring.is_encrypted else b"")
     if odd := _differing_groups(rings, lambda ring: ring.conf):
-        advice = advise("On a node whose file is correct, copy it to the others", "crm corosync push")
+        advice = advise("On a node whose corosync.conf is correct, copy it to the others", "crm corosync push")
         yield Finding.of(WRONG, "machines.corosync-differs", f"corosync.conf differs between {odd}", remedy=advice)
     elif late := {node: ring.not_in_force for node, ring in rings.items() if ring.not_in_force}:
         paths = ", ".join(dict.fromkeys(path for each in late.values() for path in each))
@@ -39,7 +39,7 @@ def about_files(rings: Rings) -> Iterator[Finding]:
         yield Finding.of(RISK, "machines.corosync-pending", summary, paths, remedy=advice)
     if keys:
         summary, cause = f"Corosync's key file differs between {keys}", "a restarted node may be unable to rejoin"
-        advice = advise("Give all nodes a new key", "crm cluster rotate-key")
+        advice = advise("Give all nodes a new Corosync key", "crm cluster rotate-key")
         yield Finding.of(WRONG, "machines.corosync-keys-differ", summary, cause, remedy=advice)
 
 
@@ -70,7 +70,11 @@ def about_device(rings: Rings) -> Iterator[Finding]:
         summary = f"corosync-qdevice is not running on {', '.join(stopped)}"
         advice = advise("Start corosync-qdevice", "crm cluster start", on=", ".join(stopped))
         yield Finding.of(
-            WRONG, "machines.qdevice-stopped", summary, "the quorum device's vote is not counted there", remedy=advice
+            WRONG,
+            "machines.qdevice-stopped",
+            summary,
+            "the quorum device's vote is not counted on those nodes",
+            remedy=advice,
         )
     if without := [node for node, ring in rings.items() if ring.device == "withholds"]:
         summary = f"the quorum device is unreachable from {', '.join(without)}, or withholds its vote"

@@ -39,7 +39,10 @@ def replication_findings(replicas: Iterable[Replica]) -> Iterator[Finding]:
         if not primaries or not standbys:
             continue
         if (agent := group[0].instance.agent) in _UNCHECKED:
-            summary, cause = f"replication of {name} was not checked", f"there is no check for the {agent} agent"
+            summary, cause = (
+                f"replication of {name} was not checked",
+                (f"there is no replication check for the {agent} agent"),
+            )
             yield Finding.of(UNSEEN, "replication.not-run", summary, cause, resources=(name,))
         elif problems := [_problem(each, primaries) for each in group if not each.sync.is_healthy]:
             yield from problems
@@ -69,7 +72,13 @@ def _not_promotable(standbys: list[Replica]) -> Iterator[Finding]:
     for each in standbys:
         if each.instance.agent == REDIS and (each.instance.promotion_score or 0) <= 0:
             summary = f"{each.instance.resource} on {each.instance.place} cannot be promoted yet"
-            yield _finding(each, RISK, "replication.no-score", summary, "its agent has given it no promotion score")
+            yield _finding(
+                each,
+                RISK,
+                "replication.no-score",
+                summary,
+                "the resource agent has given this instance no promotion score",
+            )
 
 
 def _finding(

@@ -204,7 +204,7 @@ def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
 def _update_address(new: str, unused: set[str]) -> Remedy:
     if len(unused) == 1:
         (old,) = unused
-        return advise(f"If {old} was its previous address, replace it", "crm cluster address", old, new)
+        return advise(f"If {old} was the node's previous address, replace it", "crm cluster address", old, new)
     return advise(f"Add a ucast line for {new} to ha.cf on those nodes, then reload each of them", "heartbeat reload")
 
 
@@ -230,7 +230,9 @@ def _left_over(now: dict[str, NodeNow]) -> Iterator[Finding]:
             nodes.setdefault(address, []).append(node)
     for address, having in nodes.items():
         text = f"ha.cf on {', '.join(having)} has a ucast line for {address}, which does not belong to any node"
-        advice = advise("Remove that line, then apply the change", "heartbeat reload", on=", ".join(having))
+        advice = advise(
+            "Remove that ucast line from ha.cf, then apply the change", "heartbeat reload", on=", ".join(having)
+        )
         yield Finding.of(RISK, "machines.address-unused", text, remedy=advice, facts={"id": address})
 
 
@@ -244,7 +246,9 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         usual = max(held.values(), key=list(held.values()).count)
         others = ", ".join(node for node, keys in held.items() if keys != usual)
         text = f"the keys in authkeys on {others} differ from those on the other nodes"
-        advice = advise("On a node whose file was not edited, copy it to the others", "crm cluster copy", _AUTHKEYS)
+        advice = advise(
+            "On a node whose authkeys file was not edited, copy it to the others", "crm cluster copy", _AUTHKEYS
+        )
         yield Finding.of(WRONG, "machines.keys-differ", text, remedy=advice)
 
 

@@ -142,7 +142,7 @@ def _ask(document: Document, node: str) -> list[Observation]:
 
 
 def _not_checked(why: str) -> Observation:
-    summary = "the check of units, addresses and disks on {} did not complete"
+    summary = "the check of systemd units, addresses and disks on {} did not complete"
     return Observation(Finding.of(UNSEEN, "surroundings.not-run", summary, why))
 
 

@@ -24,7 +24,9 @@ def about_port(node: str, address: MachineAddress) -> Finding | None:
             "surroundings.remote-port-closed",
             f"{node} is up, but refuses connections to port {address.port} from {{}}",
             f"{REMOTE} is stopped or disabled, or a firewall rejects the port",
-            remedy=advise("Start the daemon, now and at every boot", "systemctl enable --now", REMOTE, on=node),
+            remedy=advise(
+                "Start the remote node daemon, now and at every boot", "systemctl enable --now", REMOTE, on=node
+            ),
             node=node,
         )
     except (socket.gaierror, UnicodeError, OverflowError):

@@ -57,12 +57,12 @@ class Invitation:
 
     def admit(self) -> None:
         """Bind the token to the joining node, before that node is announced to the members."""
-        assert self._joining, "a join must be in progress"
+        assert self._joining, "a node must be in the process of joining with this invitation"
         self._name = self._joining
 
     def end_attempt(self, is_member: bool) -> None:
         """Record the end of the current join attempt, and consume the token if it succeeded."""
-        assert self._joining, "a join must be in progress"
+        assert self._joining, "a node must be in the process of joining with this invitation"
         if is_member:
             self.joined = self._joining
         self._joining = ""

@@ -14,7 +14,7 @@ def become_user(uid: int, gid: int, groups: Sequence[int]) -> None:
     Changing the user keeps inheritable capabilities, which a program with file capabilities could regain. no_new_privs
     is needed because the requester may itself be barred from programs such as sudo.
     """
-    assert uid != 0, "the target user must not be root"
+    assert uid != 0, "when privileges are dropped, the target user must not be root"
     os.setgroups(groups)
     os.setresgid(gid, gid, gid)
     os.setresuid(uid, uid, uid)

@@ -67,7 +67,7 @@ class Privilege(Enum):
     CHANGE_FILES = "change ha.cf and authkeys on all nodes"
     RUN_COMMANDS = "run a command on any node"
     ACT_FOR = "act on behalf of another user"
-    HAVE_CARRIED_OUT = "run a command in the preloaded tool process"
+    HAVE_CARRIED_OUT = "run a command in the helper process that speeds up the command-line tools"
     LOG_IN = "log in with password or certificate"
     TOUCH_STATE = "read or change state files"
     TOUCH_SECRETS = "read or change secrets"

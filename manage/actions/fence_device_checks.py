@@ -142,7 +142,7 @@ def _check_watchdogs(client: Client, document: Document, nodes: list[str]) -> di
     found = dict.fromkeys(nodes, WatchdogAnswer(None, "the node is offline"))
     for node, state in relied_on(document, members).items():
         if state is None:
-            found[node] = WatchdogAnswer(None, "the node's version does not report its watchdog")
+            found[node] = WatchdogAnswer(None, "the node's Pacekeeper version does not report its watchdog")
         elif state.is_promised:
             found[node] = WatchdogAnswer(True, f"armed, resets the node after {state.timeout_ms}ms")
         else:

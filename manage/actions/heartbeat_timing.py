@@ -41,7 +41,8 @@ def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
     reported = {each.node: each.taken.now.times if each.taken.now is not None else None for each in answer.members}
     if unable := [name for name, times in reported.items() if times is None]:
         text = (
-            f"the version on {', '.join(unable)} or on the DC does not support measuring or changing heartbeat timing"
+            f"the Pacekeeper version on {', '.join(unable)} or on the DC does not support measuring or "
+            "changing heartbeat timing"
         )
         raise ClientError(exit_codes.UNAVAILABLE, text, ("upgrade all nodes and restart them one at a time",))
     return {name: times for name, times in reported.items() if times is not None}, answer.off
@@ -67,9 +68,12 @@ def missing_ms(nodes: Mapping[str, TimesNow]) -> int:
 
 def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
     """Recommend a deadtime from the measurements so far. `missing_ms` reports whether they are sufficient."""
-    floors = [Proposal(DEADTIME_MS_MIN, "the recommended minimum for any cluster")]
+    floors = [Proposal(DEADTIME_MS_MIN, "the recommended minimum deadtime for any cluster")]
     floors.append(
-        Proposal(BEATS * KEEPALIVE_MS_A_NODE * len(nodes), f"the heartbeat rate limit for {len(nodes)} nodes")
+        Proposal(
+            BEATS * KEEPALIVE_MS_A_NODE * len(nodes),
+            f"the minimum that keeps the heartbeat rate within its limit for {len(nodes)} nodes",
+        )
     )
     for name, times in nodes.items():
         worst = worst_of(times)

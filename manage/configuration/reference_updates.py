@@ -216,10 +216,12 @@ class ReferenceUpdater:
                 if made is not None and self._equips:
                     self._add(made, element, name)
                 elif not self._naming(name, [element]):
-                    self._notices.append(f"{_title(element)} stays with {container} and no longer applies to {name}")
+                    self._notices.append(
+                        f"{_title(element)} still refers to {container} and no longer applies to {name}"
+                    )
             for tag in tags:
                 for element in self._naming(tag, self._constraints()):
-                    self._notices.append(f"{_title(element)} stays with tag {tag} and no longer applies to {name}")
+                    self._notices.append(f"{_title(element)} still refers to tag {tag} and no longer applies to {name}")
 
     def _join(self, name: str) -> None:
         """For a resource that joined a group, remove constraints that the group implies or that it inherited

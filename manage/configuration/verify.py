@@ -97,7 +97,7 @@ def _why_no_member(root: Element, nesting: Nesting, member: str) -> str:
     return (
         "no object has that id. Correct the reference"
         if element is None
-        else (f"that is {kind_with_article(element)}, not a resource. Correct the reference")
+        else (f"the referenced object is {kind_with_article(element)}, not a resource. Correct the reference")
     )
 
 

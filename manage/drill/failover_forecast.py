@@ -313,7 +313,7 @@ class Forecaster:
             if is_alone and pings and not any(link.peers_heard for link in pings):
                 yield (
                     f"{status.node} cannot reach any ping node, so it would consider itself isolated if "
-                    "the other node can",
+                    "the other node can reach one",
                     advise(
                         f"Check why {status.node} gets no reply from the address in the ha.cf line '{pings[0].name}'"
                     ),

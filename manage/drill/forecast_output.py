@@ -12,7 +12,7 @@ from manage.status.health_finding import WELL
 
 HEAD = ("loss of", "level", "outcome", "downtime", "started there", "replica", "device")
 SERVICES_HEAD = ("service", "now", "after", "downtime", "started there", "replica")
-CERTAIN = "'outcome' is computed by the scheduler; the columns after it are based on past observations"
+CERTAIN = "'outcome' is computed by the scheduler; the columns after it are based on past observations of the cluster"
 
 
 def cells(loss: Loss, now: int) -> tuple[str, ...]:
@@ -56,7 +56,7 @@ def describe_outcome(loss: Loss) -> str:
     for fate in fates:
         targets.setdefault(_movement(fate), []).append(fate.service)
     if len(targets) > 2:
-        return f"{len(fates)} services to {len({node for each in fates for node in each.after})} nodes"
+        return f"{len(fates)} services move to {len({node for each in fates for node in each.after})} nodes"
     unmoved = "nothing moves" if loss.kind != "link" or loss.level == WELL else "unpredictable"
     return "; ".join(f"{abbreviated_list(names, 2)} {movement}" for movement, names in targets.items()) or unmoved
 
@@ -75,7 +75,7 @@ def footnotes(forecast: Forecast) -> list[str]:
     known = (
         f"resource starts have been recorded since {since}"
         if forecast.starts_since
-        else ("only the resource starts in the CIB status are known")
+        else ("only the resource starts in the CIB status are known, not earlier ones")
     )
     return [f"{CERTAIN}; {known}", *forecast.left_out]
 

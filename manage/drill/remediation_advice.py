@@ -18,7 +18,7 @@ STOP_WITHOUT_QUORUM = advise(
     "Have nodes stop their services when they lose quorum",
     "crm configure property",
     "no-quorum-policy=stop",
-    risk="If the cluster has no quorum now, all services stop.",
+    risk="If the cluster has no quorum now, all services stop when you make this change.",
 )
 
 
@@ -35,7 +35,7 @@ def add_nodes(total: int) -> Remedy:
 def add_capacity(node: str, kind: str) -> Remedy:
     """Return advice for a node that would be overloaded."""
     return advise(
-        f"Give {node} more {kind}, or make the scheduler respect utilization",
+        f"Give {node} more {kind} capacity, or make the scheduler respect utilization",
         "crm configure property",
         "placement-strategy=balanced",
         risk="With this strategy services can move, and a service that fits on no node is stopped.",

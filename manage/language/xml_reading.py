@@ -18,7 +18,9 @@ def check_values(element: Element) -> None:
     """Raise NotExpressible for empty or multi-line values, and for references that also have content."""
     for each in descendants(element):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
-            raise NotExpressible(f"{tag_of(each)} with both an id-ref and its own id or content")
+            raise NotExpressible(
+                f"crm syntax cannot express {tag_of(each)} with both an id-ref and its own id or content"
+            )
         for name, value in each.items():
             if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or "\n" in value or "\r" in value:
                 raise NotExpressible(f"{tag_of(each)}@{name}")

@@ -93,7 +93,7 @@ def judge_replicas(instances: Sequence[Instance], readings: Iterable[Reading]) -
 
 def _primary(instance: Instance, state: RedisState) -> Replica:
     if state.role not in ("", "master"):
-        return Replica(instance, Sync.BROKEN, "the cluster promoted it, but Redis runs as a replica")
+        return Replica(instance, Sync.BROKEN, "the cluster promoted this instance, but Redis runs as a replica")
     histories = (state.history, state.previous_history) if state.history else ()
     return Replica(instance, Sync.PRIMARY, "the current primary", histories)
 
@@ -115,10 +115,10 @@ def _compare(replica: RedisState, primary: RedisState) -> tuple[Sync, str]:
     if not primary.history:
         return Sync.UNKNOWN, f"cannot query the primary: {primary.error or 'it reports no replication ID'}"
     if replica.history != primary.history:
-        return Sync.BROKEN, "it replicates from a server other than the primary"
+        return Sync.BROKEN, "this instance replicates from a server other than the primary"
     if replica.offset < primary.offset:
         return Sync.BEHIND, f"{primary.offset - replica.offset} bytes behind the primary"
-    return Sync.IN_SYNC, "it has reached the primary's replication offset"
+    return Sync.IN_SYNC, "this replica has reached the primary's replication offset"
 
 
 def _pgsql_standby(instance: Instance) -> tuple[Sync, str] | None:

@@ -104,7 +104,7 @@ class _Injector:
 
     def _section(self, tag: str) -> Element:
         configuration = self._root.find("configuration")
-        assert configuration is not None, "a valid CIB has a configuration section"
+        assert configuration is not None, "a valid CIB must have a configuration section"
         found = configuration.find(tag)
         return found if found is not None else add_element(configuration, tag)
 

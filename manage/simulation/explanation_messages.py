@@ -24,7 +24,7 @@ _OBSTACLES = {
     "without-connection": ("{node} is a remote node without a connection resource", ""),
     "shutdown": (
         "{node} is shutting down",
-        "When it has stopped, start the cluster software again [crm cluster start|{node}]",
+        "When the node has stopped, start the cluster software again [crm cluster start|{node}]",
     ),
     "pending": ("{node} has not joined the cluster yet", "Wait for {node} to join, or check its log"),
     "standby": ("{node} is in standby", "Bring the node online [crm node online|{node}]"),
@@ -79,7 +79,7 @@ _OBSTACLES = {
     ),
     "not-installed": (
         "its agent or software is missing on {node}{said}",
-        "Install it, then clear the failure [crm resource cleanup|{subject}|{node}]",
+        "Install the missing agent or software, then clear the failure [crm resource cleanup|{subject}|{node}]",
     ),
     "hard-error": (
         "its agent reported a hard error on {node}{said}",
@@ -103,7 +103,7 @@ _OBSTACLES = {
     ),
     "multiple-active": (
         "it was active on several nodes, and multiple-active is stop_only",
-        "When it is stopped on all nodes, probe it again [crm resource refresh|{id}]",
+        "When the resource is stopped on all nodes, probe it again [crm resource refresh|{id}]",
     ),
     "utilization": (
         "{node} does not have enough free capacity ({detail})",
@@ -130,7 +130,7 @@ _OBSTACLES = {
         "If it may run there, delete the constraint [crm configure delete|{constraint}]",
     ),
     "dependent": (
-        "{subject} must run with it (colocation {constraint}) and cannot run on that node",
+        "{subject} must run with this resource (colocation {constraint}) and cannot run on that node",
         "Show the reason [crm explain|{subject}|{node}]",
     ),
     "negative": (
@@ -139,7 +139,7 @@ _OBSTACLES = {
     ),
     "node": ("{node} itself has the score -INFINITY", "Change the score of {node}"),
     "container": ("it belongs to {subject}", ""),
-    "remote": ("connections and fence devices do not run on remote nodes", ""),
+    "remote": ("remote node connections and fence devices do not run on remote nodes", ""),
     "bundle": ("it belongs to bundle {subject}", ""),
     "unmanaged": ("it is not managed", ""),
 }
@@ -187,7 +187,7 @@ _CAUSES = {
         "Make sure that no other site has the ticket, then grant it [crm site ticket|grant|{subject}]",
     ),
     "removed": ("it is no longer configured", ""),
-    "not-run": ("{detail}", "If it is not needed, delete it [crm configure delete|{id}]"),
+    "not-run": ("{detail}", "If the resource is not needed, delete it [crm configure delete|{id}]"),
     "removed-kept": (
         "it is no longer configured, and stop-orphan-resources is false",
         "Stop it manually, or let the cluster stop all removed resources "
@@ -237,10 +237,10 @@ _CAUSES = {
     "no-usable-node": ("no node can run it", ""),
     "no-node": ("{subject} is not assigned to any node", "Show the reason [crm explain|{subject}]"),
     "blocked-by": ("it needs the {task} of {subject}{constraint_by}, which is blocked", ""),
-    "blocked-by-point": ("too few of the actions that {detail} waits for can run", ""),
+    "blocked-by-point": ("{detail} waits for other actions, and too few of them can run", ""),
     "unrunnable": ("its node cannot run this action now", ""),
     "required": ("{task} of {subject} requires it{constraint_by}", ""),
-    "required-by-itself": ("another action of the same resource requires it", ""),
+    "required-by-itself": ("another action of the same resource requires this action", ""),
     "definition-changed": ("its parameters were changed", ""),
     "reload": ("only parameters that its agent can reload without a restart were changed", ""),
     "promoted": ("its promotion score is {detail}{others}", ""),

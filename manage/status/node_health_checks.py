@@ -130,7 +130,12 @@ def _problem(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
         advice = advise("When the work is finished, end the maintenance", "crm node ready", node.name)
         summary, deed = f"{name} is in maintenance", label_for_enabling("maintenance", node.name)
         return Finding.of(
-            RISK, "nodes.maintenance", summary, "its resources are not monitored or recovered", remedy=advice, deed=deed
+            RISK,
+            "nodes.maintenance",
+            summary,
+            "the node's resources are not monitored or recovered",
+            remedy=advice,
+            deed=deed,
         )
     if node.health_colour != "green":
         summary = f"{name} is unhealthy (node health is {node.health_colour})"
@@ -180,10 +185,13 @@ def _unconnected(node: NodeView, name: str, status: ClusterStatus) -> Finding | 
         return None
     failure = newest_failure(status, node.name)
     if status.summary.maintenance_mode and node.is_new and failure is None and not node.absent:
-        summary, cause = f"the state of {name} is unknown", "the cluster connects to it when maintenance mode ends"
+        summary, cause = (
+            f"the state of {name} is unknown",
+            ("the cluster connects to this remote node when maintenance mode ends"),
+        )
         return Finding.of(UNSEEN, "nodes.awaits-maintenance-end", summary, cause, remedy=END_MAINTENANCE)
     if node.is_connecting:
-        summary, cause = f"{name} is not responding", "a member is trying to connect"
+        summary, cause = f"{name} is not responding", "a member is trying to connect to this remote node"
         return Finding.of(WRONG, "nodes.connecting", summary, cause, is_mending=True)
     if node.unclean:
         summary = f"{name} is not connected yet"

@@ -137,7 +137,7 @@ def _without_failover_node(status: ClusterStatus, reported: set[str]) -> Iterato
                     "resources.no-failover-node",
                     f"{primitive.id} can run only on {primitive.nodes[0].name} and cannot fail over",
                     f"{', '.join(others)}: {reasons}",
-                    remedy=advise("Show what the other nodes lack", "crm explain", primitive.id),
+                    remedy=advise("Show why the other nodes cannot run the resource", "crm explain", primitive.id),
                     resources=(primitive.id,),
                     facts={"nodes": tuple(others)},
                 )

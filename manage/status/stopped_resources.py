@@ -92,7 +92,9 @@ def _describe_stopped(
         return idle(state, f"its {failure.task} failed on {failure.node}: {failure_cause(failure)}", way)
     if reason is None:
         return idle(
-            state, "the cluster will not start, stop or recover it" if blocked.get(root) else "", show_reason(root)
+            state,
+            "the cluster will not start, stop or recover the resource" if blocked.get(root) else "",
+            show_reason(root),
         )
     first = f"; in progress: {'; '.join(status.activity)}" if reason.kind == PLANNED and status.activity else ""
     way = reason.remedy or show_reason(root)

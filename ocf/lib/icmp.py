@@ -40,7 +40,7 @@ def ping_targets(targets: list[Target], patience: EchoSchedule, source: str = ""
     `source` is the local address or interface to send from. Raise OSError if the source does not exist or the process
     is not permitted to send ICMP.
     """
-    assert len(targets) <= TARGETS_MAX, "the caller must limit the number of targets"
+    assert len(targets) <= TARGETS_MAX, "the caller must not pass more than TARGETS_MAX hosts to ping"
     waiting = set(range(len(targets)))
     with contextlib.ExitStack() as stack:
         doors = {

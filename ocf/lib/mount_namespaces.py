@@ -76,7 +76,7 @@ def unmount_in_namespace(view: MountTable, directory: str) -> str:
     This uses the system call directly, because a container may not have the umount command.
     """
     said = call_timeouts.call_in_child(lambda: _unmount_in(view.process, directory), _LIMIT_S)
-    return "the system call failed or timed out" if said is None else said
+    return "the umount system call failed or timed out" if said is None else said
 
 
 def _unmount_in(process: str, directory: str) -> str:

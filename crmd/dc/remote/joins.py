@@ -145,7 +145,7 @@ class RemoteJoins:
         configured = self._cib.remote_nodes().get(node)
         returns = before.in_ccm == 0 and configured is not None and not configured.launcher
         if marks or histories:
-            purpose = JoinRecorded(()) if returns else Upkeep("the state of a remote node")
+            purpose = JoinRecorded(()) if returns else Upkeep("record the state of a remote node in the CIB")
             self._outbox.write(purpose, [*marks, *histories])
         self._execution.take_over(parts, state.table, now)
         if returns or histories or had_orders or state.in_flight or state.stopping or (marks and before.in_ccm):

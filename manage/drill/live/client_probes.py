@@ -170,7 +170,7 @@ def _why_not(parts: list[ConfiguredResource], addresses: list[str], *, is_too_ma
         return "the database would block a host that connects without logging in"
     if not addresses:
         return "no IP address was found in its parameters"
-    return "it has no port of its own" if is_lent else "no port was found in its parameters"
+    return "the service has no port of its own" if is_lent else "no port was found in its parameters"
 
 
 def run_probe(question: ClientProbe) -> str:

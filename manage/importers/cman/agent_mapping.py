@@ -275,7 +275,11 @@ def _guest(resource: Resource, _service: Sequence[Resource], builder: ProposalBu
     if "xmlfile" not in tag.values:
         builder.note(Verdict.TO_DO, tag.place, f"save the guest's libvirt XML as {file} on every node")
     if tag.choice("migrate", ("live", "pause"), "live") == "pause":
-        builder.note(Verdict.DIFFERS, tag.place, "a guest is not paused while it migrates")
+        builder.note(
+            Verdict.DIFFERS,
+            tag.place,
+            "a guest is not paused while it migrates, although cluster.conf sets migrate=pause",
+        )
     tag.mark_handled("use_virsh")
     uri = tag.text("hypervisor_uri", "auto")
     kind = tag.choice("hypervisor", ("auto", "qemu", "xen"), "auto")

@@ -86,7 +86,7 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, buil
         node = nodes[tag.needed("name").lower()]
         methods = [uses for method in tag.below("fence", "method") if (uses := _method(method, known, builder))]
         if not methods and not sbd:
-            advice = "with fencing enabled, its resources do not fail over until you confirm that it is down"
+            advice = "with fencing enabled, the node's resources do not fail over until you confirm that it is down"
             builder.note(
                 Verdict.TO_DO,
                 tag.place,
@@ -153,7 +153,9 @@ def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> lis
         if use.action == "on" and (use.name, use.plug) in switching:
             switching[use.name, use.plug].action = "reboot"
         elif use.action == "on":
-            builder.note(Verdict.NO_COUNTERPART, use.tag.place, "a fence device entry whose only action is 'on'")
+            builder.note(
+                Verdict.NO_COUNTERPART, use.tag.place, "a fence device entry whose only action is 'on' is not imported"
+            )
     return list(switching.values())
 
 

@@ -48,7 +48,10 @@ def convert_quorum_disk(
                 )
                 builder.note(Verdict.TO_DO, heuristic.place, f"{text}, and run 'heartbeat reload' on each")
     else:
-        text = "the quorum disk's votes: services run only in a partition with more than half of the nodes"
+        text = (
+            "the quorum disk's votes are not imported: services run only in a partition with more than half "
+            "of the nodes"
+        )
         builder.note(Verdict.NO_COUNTERPART, tag.place, text)
     if has_sbd:
         builder.note(
@@ -71,7 +74,7 @@ def convert_quorum_disk(
             builder.note(
                 Verdict.NO_COUNTERPART,
                 heuristic.place,
-                "a heuristic whose failure only removes the quorum disk's votes from its node",
+                "a heuristic whose failure only removes the quorum disk's votes from its node is not imported",
             )
     tag.mark_handled()
 

@@ -70,7 +70,11 @@ def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: Pr
 def _subtree_recovery(head: Resource, policy: str, builder: ProposalBuilder) -> Recovery:
     use = head.use
     if head.subtree == "independent":
-        builder.note(Verdict.SAME, use.place, "an independent subtree restarts separately, and moves with its service")
+        builder.note(
+            Verdict.SAME,
+            use.place,
+            "an independent subtree of resources restarts separately, and moves with its service",
+        )
         if policy != "relocate":
             return Recovery()
     restarts, expiry_s = use.number("__max_restarts"), use.seconds("__restart_expire_time")
@@ -83,7 +87,9 @@ def _subtree_recovery(head: Resource, policy: str, builder: ProposalBuilder) -> 
         "a non-critical subtree that reaches its restart limit is stopped, and the rest of its service keeps running",
     )
     if limit:
-        builder.note(Verdict.DIFFERS, use.place, "a non-critical subtree is tried again after __restart_expire_time")
+        builder.note(
+            Verdict.DIFFERS, use.place, "a non-critical subtree of resources is tried again after __restart_expire_time"
+        )
     return Recovery({"critical": "false", **(limit or _limit(0, 0))})
 
 

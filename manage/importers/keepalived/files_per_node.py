@@ -110,7 +110,11 @@ def _ids(source: Source, nodes: Sequence[str], remarks: list[PreviewNote]) -> di
     ids = dict(zip(nodes, [*named, *map(short_name, nodes[len(named) :])], strict=True))
     whose = ", ".join(f"@{name} is assumed to mean {node}" for node, name in zip(nodes, named, strict=False))
     remarks.append(
-        PreviewNote(Verdict.TO_DO, Place(source.name), f"{whose}; if this is wrong, use the node names after the @")
+        PreviewNote(
+            Verdict.TO_DO,
+            Place(source.name),
+            f"{whose}; if this is wrong, use the node names after the @ in the file's conditional lines",
+        )
     )
     return ids
 

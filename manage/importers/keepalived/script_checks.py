@@ -23,7 +23,7 @@ _NAMESAKE = re.compile(r"\s(-[uUDdt]|--(user(name)?|dbname|database|tag))\s+keep
 """Matches a user, database or log tag that is merely named keepalived."""
 _VERDICT = re.compile(r"(&&|\|\||;)\s*exit\b")
 _INTERPRETED = re.compile(r"(?<![\w/.-])/[\w/.-]+\.(?:sh|bash|py|pl)\b")
-CHECK_SCRIPT_ADVICE = "make it exit with status 1 instead, and remove its weight"
+CHECK_SCRIPT_ADVICE = "make the check script exit with status 1 instead, and remove its weight"
 NOTIFY_SCRIPT_ADVICE = "remove that command, and use a vrrp_script without a weight to trigger a failover"
 
 

@@ -481,7 +481,7 @@ class Settings:
         of_all = {(each.check.kind, each.check.name) for each in tracked}
         for member in members:
             if "group" in entries and not entries.keys() & {"sync_group_tracking_weight", "global_tracking"}:
-                self._without_weights(self.instances[member], "in an instance of a sync group", is_owner=False)
+                self._without_weights(self.instances[member], "in a VRRP instance of a sync group", is_owner=False)
             # The group's weight replaces an instance's weight, but the instance's mandatory checks remain.
             own = self.instances[member].tracked
             kept = [each for each in own if each.weight == 0 or (each.check.kind, each.check.name) not in of_all]

@@ -47,7 +47,8 @@ _NOTES = (
     (
         r"bfd_instance|track_bfd",
         Verdict.NO_COUNTERPART,
-        "BFD; use ocf:pacekeeper:ping to check whether a router is reachable",
+        "BFD (Bidirectional Forwarding Detection) is not supported; use ocf:pacekeeper:ping to check "
+        "whether a router is reachable",
     ),
     (
         r"track_src_ip|track_group|interface_up_down_delays|notify_master_rx_lower_pri|notify_deleted"
@@ -58,7 +59,8 @@ _NOTES = (
     (
         r"enable_(snmp\w*|traps|dbus)|snmp_socket|dbus_\w+",
         Verdict.NO_COUNTERPART,
-        "SNMP and D-Bus; use the to-snmp alert for traps, 'crm_mon', or the console's /metrics endpoint",
+        "SNMP and D-Bus settings are not imported; use the to-snmp alert for traps, 'crm_mon', or the "
+        "console's /metrics endpoint",
     ),
     (
         r"(startup|shutdown)_script",

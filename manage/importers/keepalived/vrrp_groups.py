@@ -88,7 +88,7 @@ def _compare(first: Instance, second: Instance, is_one_machine: bool, remarks: l
     ours, theirs = ({address.ip for address in each.addresses} for each in (second, first))
     if is_one_machine:
         text = f"{second.name} and {first.name} ({first.place}) both use {', '.join(sorted(ours & theirs))}"
-        raise NotImported((second.place, f"{text}: an address can belong to only one instance"))
+        raise NotImported((second.place, f"{text}: an address can belong to only one VRRP instance"))
     if ours != theirs:
         here, there = (", ".join(sorted(each)) or "no address" for each in (ours, theirs))
         text = (

@@ -129,7 +129,9 @@ class Sets(Kind[AttributeSet]):
         rules = tuple(RULE.read(child) for child in element if child.tag == "rule")
         pairs = tuple(_read_pair(child) for child in element if child.tag == "nvpair")
         if not can_be_written(self._keyword, pairs):
-            raise NotExpressible("names without values, or the same name twice")
+            raise NotExpressible(
+                "crm syntax cannot express this attribute set: it has names without values, or the same name twice"
+            )
         return AttributeSet(self._keyword, element.get("id", ""), "", element.get("score", ""), rules, pairs)
 
     def write(self, writer: Writer, thing: AttributeSet) -> list[str]:

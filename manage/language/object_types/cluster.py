@@ -172,7 +172,9 @@ class _FencingTopologies(Kind[FencingTopology]):
             series = series_of(level.target_kind, level.target)
             count[series] += 1
             if level.number != count[series]:
-                raise NotExpressible("levels that are not numbered consecutively from 1")
+                raise NotExpressible(
+                    "crm syntax cannot express fencing levels that are not numbered consecutively from 1"
+                )
         return FencingTopology(tuple(levels))
 
     def write(self, writer: Writer, thing: FencingTopology) -> list[str]:

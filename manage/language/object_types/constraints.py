@@ -35,7 +35,7 @@ def _read_resource_sets(element: Element, mark: str) -> tuple[ResourceSet, ...]:
     sets = tuple(_read_resource_set(child, mark) for child in element if child.tag == "resource_set")
     for one, other in pairwise(sets):
         if one.mark == other.mark and _is_plain(one) and _is_plain(other):
-            raise NotExpressible("adjacent sets that crm syntax would merge")
+            raise NotExpressible("crm syntax cannot express these adjacent resource sets, because it would merge them")
     return sets
 
 
@@ -50,7 +50,7 @@ def _read_resource_set(element: Element, mark: str) -> ResourceSet:
     if not members or "id-ref" in element.attrib:
         raise NotExpressible("empty resource_set")
     if any(element.get(name, "") not in ("", "true", "false") for name in ("sequential", "require-all")):
-        raise NotExpressible("a boolean that is not spelled true or false")
+        raise NotExpressible("crm syntax cannot express a boolean that is not spelled true or false")
     return ResourceSet(
         members,
         element.get(mark, ""),

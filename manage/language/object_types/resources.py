@@ -167,9 +167,9 @@ class _Agent(Row[Primitive]):
         agent = AgentSpec(element.get("class", ""), element.get("provider", ""), element.get("type", ""))
         template = found["template"] = element.get("template", "")
         if template and agent.standard:
-            raise NotExpressible("primitive with a template and a class")
+            raise NotExpressible("crm syntax cannot express a primitive that has both a template and a class")
         if not template and not (agent.standard and agent.type):
-            raise NotExpressible("an agent without a class or a type")
+            raise NotExpressible("crm syntax cannot express an agent without a class or a type")
         found["agent"] = None if template else agent
 
     def write(self, writer: Writer, thing: Primitive) -> list[str]:

@@ -198,7 +198,7 @@ class Table(Kind[Thing]):
             row.read(element, found)
         thing = self.type(**found)
         if self._needs is not None and not self._needs(thing):
-            raise NotExpressible(f"{tag_of(element)} without the fields that crm syntax requires")
+            raise NotExpressible(f"{tag_of(element)} lacks the fields that crm syntax requires")
         return thing
 
     def write(self, writer: Writer, thing: Thing) -> list[str]:
