@@ -39,7 +39,7 @@ def _call(main, words, standard_input, scratch, document):
 
 def _commands():
     from crmsh.levels.root import LEVEL
-    from tests.property.crmsh.test_lines import examples
+    from tests.property.crmsh.test_random_input import examples
 
     return sorted({line.encode() for line in examples(LEVEL)})
 
@@ -65,7 +65,7 @@ def shell(data, scratch):
 def _options():
     yield from seed("tools/lines").splitlines()
     for name in TOOLS:
-        module = import_module(f"crmsh.tools.{'simulation_arguments' if name == 'crm_simulate' else name}")
+        module = import_module(f"crmsh.tools.{'crm_simulate_arguments' if name == 'crm_simulate' else name}")
         for option in getattr(module, "TOOL", SimpleNamespace(options=())).options:
             yield f"{name} {option.names[-1]}{' a' * bool(option.metavar)}".encode()
 
