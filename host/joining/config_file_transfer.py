@@ -101,14 +101,18 @@ class JoinFiles:
         """Whether the open transaction includes Corosync's files. Raises Failure."""
         return self.is_open and bool(self._read().of_corosync)
 
-    def put(self, files: Sequence[File]) -> None:
-        """Back up the files of any previous cluster, and install the given files. Raises Failure."""
+    def put(self, files: Sequence[File], voters: tuple[str, ...] = ()) -> None:
+        """Back up the files of any previous cluster, and install the given files. Raises Failure.
+
+        The node starts with `voters`, or by default with all nodes that the files list.
+        """
         for place in ("state", "config"):
             make_directory(getattr(self._directories, place), 0o750 if place == "state" else 0o755)
         try:
             self._back_up_existing(
                 tuple({_safe_relative_path(file.name).partition("/")[0] for file in files if file.place == "corosync"})
             )
+            _change_voters(self._directories.state, voters)
             for file in files:
                 path = self._directory(file.place) / _safe_relative_path(file.name)
                 make_directory(path.parent, 0o700 if file.place == "state" else 0o755)

@@ -53,6 +53,7 @@ class JoinSession:
         self._admit = admit
         self._lock = lock
         self._admitted = False
+        self._standby = False
         self._enlisted = False
         """Whether this join added a new node name, which must be removed again if the join fails."""
         self.is_member = False
@@ -67,13 +68,14 @@ class JoinSession:
             match self._visitor.receive(NEXT_S):
                 case TryPaths(addresses):
                     self._visitor.answer(self._try_paths(welcome.links, addresses, marker))
-                case LetIn(addresses, replaces, force):
+                case LetIn(addresses, replaces, force, standby):
                     if welcome.replaceable and not replaces:
                         raise Failure(
                             exit_codes.EXISTS,
                             f"node {self._machine.name} already exists, and its replacement was not confirmed",
                         )
                     links = list(zip(welcome.links, addresses, strict=True))
+                    self._standby = standby
                     self._let_in(links, is_new=not welcome.replaceable, force=force)
                 case Running():
                     self._wait_for_member()
@@ -106,6 +108,8 @@ class JoinSession:
         self._cluster.enlist(name, links, force=force, trial=True)
         if not is_new:
             self._cluster.bury(name)
+            if self._standby:
+                self._cluster.put_in_standby(name)
         self._admit()
         self._admitted, self._enlisted = True, is_new
         self._cluster.enlist(name, links, force=force)
@@ -123,7 +127,7 @@ class JoinSession:
                 raise Failure(exit_codes.TIMEOUT, f"{name} has not become a member within {MEMBER_S:.0f} s")
             if self._visitor.has_left(_POLL_S):
                 raise ConnectionError("the joining node closed the connection")
-        self._cluster.give_vote(name)
+        self._cluster.give_vote(name, self._standby)
         self.is_member = True
         self._visitor.answer(Joined())
 

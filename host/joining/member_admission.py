@@ -5,11 +5,10 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator, Sequence
-from functools import partial
 
 import msgspec
 
-from cib.configuration import cluster_options, highest_node_number, known_node_id, node_number
+from cib.configuration import cluster_options, highest_node_number, known_node_id, node_number, voters
 from cib.tree.xml import descendants
 from crmd.client import ClientError
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
@@ -30,9 +29,10 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection
 from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.nodes import add_node
+from manage.actions.nodes import add_node, change_attribute, node_element, set_attribute
 from manage.cib_backend import LiveBackend
 from manage.common.tool_error import Failure
+from manage.configuration.working_copy import WorkingCopy
 from manage.status.reader import read_status
 
 GONE_S_MAX = 30.0
@@ -90,6 +90,7 @@ class MemberAdmission:
             new.name in known,
             engine=engine,
             watchdog=self._fencing_watchdog(),
+            voters=voters(copy.document),
         )
 
     def settled_members(self) -> dict[str, FilesTaken]:
@@ -210,11 +211,24 @@ class MemberAdmission:
         """Return whether a node is in the current membership."""
         return name in self._backend.client().state().members
 
-    def give_vote(self, name: str) -> None:
-        """Add a node to the CIB, so that it counts towards quorum and can run resources."""
-        if name not in read_copy(self._backend).node_names():
-            wanted_id = dict(self._backend.client().state().node_ids).get(name, "")
-            edit(self._backend, partial(add_node, name=name, wanted_id=str(wanted_id)))
+    def give_vote(self, name: str, standby: bool = False) -> None:
+        """Add a node to the CIB unless it is listed, so that it counts towards quorum and can run resources.
+
+        `standby` is set in the same write. The scheduler ignores unlisted nodes, so it never sees this node online.
+        """
+        wanted_id = dict(self._backend.client().state().node_ids).get(name, "")
+
+        def change(copy: WorkingCopy) -> None:
+            if name not in copy.node_names():
+                add_node(copy, name, str(wanted_id))
+            if standby:
+                set_attribute(copy, node_element(copy, name), "standby", "on")
+
+        edit(self._backend, change)
+
+    def put_in_standby(self, name: str) -> None:
+        """Put a listed node in standby before its replacement starts."""
+        change_attribute(self._backend, name, "standby", "on", "forever")
 
 
 def _addresses(name: str, here: Machine) -> tuple[str, ...]:

@@ -125,6 +125,8 @@ class LetIn(Struct, frozen=True, tag=True):
     """Whether the administrator confirmed that this machine replaces a lost node of the same name."""
     force: bool = False
     """The administrator gave -F."""
+    standby: bool = False
+    """Whether the node must be in standby before it can receive any resource."""
 
 
 class Running(Struct, frozen=True, tag=True):
@@ -167,6 +169,8 @@ class Welcome(Struct, frozen=True, tag=True):
     engine: Engine = "heartbeat"
     watchdog: str = ""
     """The device that the new node needs for watchdog fencing; empty if the cluster does not use that."""
+    voters: tuple[str, ...] = ()
+    """The nodes that have a vote. Empty if the inviting node's version does not support `LetIn.standby`."""
 
 
 class Heard(Struct, frozen=True):

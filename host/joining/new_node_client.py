@@ -135,16 +135,19 @@ def join_as_member(
     *,
     replaces: bool,
     force: bool,
+    standby: bool = False,
 ) -> None:
     """Install the cluster's files and start this node. On error, undo all changes and raise as `examine` does."""
     interfaces = examined.interfaces
     devices = {link.device: own.device for link, own in zip(examined.welcome.links, interfaces, strict=True)}
-    admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces, force), Admitted)
+    admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces, force, standby), Admitted)
     on_corosync = examined.welcome.engine == "corosync"
     if on_corosync:
         service_control.stop()
     try:
-        entrance.put([_with_local_interfaces(file, devices) for file in admitted.files])
+        # A DC adds all of its voters to the CIB. If this node were elected, it would add itself without standby.
+        voters = examined.welcome.voters if standby else ()
+        entrance.put([_with_local_interfaces(file, devices) for file in admitted.files], voters)
         tell("starting this node")
         node_service_control.start()
         if on_corosync:

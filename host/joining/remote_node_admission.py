@@ -6,7 +6,6 @@ import socket
 import ssl
 import time
 from collections.abc import Iterator
-from functools import partial
 
 from cib.configuration import REMOTE_PORT, ConfiguredRemote, MachineAddress, nodes, remote_nodes, voters
 from cib.document import Document
@@ -77,13 +76,15 @@ def refuse_earlier_versions(backend: Backend) -> None:
         raise Failure(exit_codes.UNAVAILABLE, f"{text}. Run 'crm cluster check' to compare their versions")
 
 
-def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str) -> None:
+def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str, standby: bool = False) -> None:
     """Record a remote node's certificate fingerprint. If `connection_to` is set, add a connection to that address."""
     node = copy.find_node(name)
     if node is None:
         values = {"id": name, "uname": name, "type": "remote"}
         node = copy.document.add(section_for(copy.document, "node"), "node", values)
     set_attribute(copy, node, CERTIFICATE_ATTRIBUTE, certificate)
+    if standby:
+        set_attribute(copy, node, "standby", "on")
     if connection_to:
         line = f'primitive {name} ocf:pacemaker:remote params server="{connection_to}" op monitor interval=30s'
         load_objects(copy, [parse_line(line)], "update")
@@ -114,7 +115,8 @@ class RemoteAdmission:
         offer = RemoteOffer(self.name, self._endpoint(known).port, is_connected=known is not None or not self._guest)
         members = tuple(Member(name, ()) for name in self._backend.client().state().members)
         findings = tuple(_about(new, document))
-        return Welcome(this_machine(), names[0] if names else "", members, (), b"", findings, remote=offer)
+        cluster = names[0] if names else ""
+        return Welcome(this_machine(), cluster, members, (), b"", findings, remote=offer, voters=voters(document))
 
     def files(self) -> tuple[File, ...]:
         """Issue the machine's certificate files. The cluster accepts the certificate only after `enter`."""
@@ -124,12 +126,12 @@ class RemoteAdmission:
             for name, content in files.items()
         )
 
-    def enter(self) -> None:
+    def enter(self, standby: bool = False) -> None:
         """Verify that the remote node is reachable, then add it to the CIB. An unreachable node would be fenced."""
         _, known = self._checked()
         self._reach(known)
         connection_to = "" if known is not None or self._guest else self._address
-        edit(self._backend, partial(enter, name=self.name, certificate=self._certificate, connection_to=connection_to))
+        edit(self._backend, lambda copy: enter(copy, self.name, self._certificate, connection_to, standby))
 
     def _checked(self) -> tuple[Document, ConfiguredRemote | None]:
         """Repeat the invitation's checks, since the cluster may have changed. Return the CIB and the node's entry."""

@@ -12,7 +12,7 @@ from ipc.files.node_directories import NodeDirectories
 
 
 def join_as_remote(
-    host: InviterConnection, offer: RemoteOffer, entrance: JoinFiles, tell: Callable[[str], None]
+    host: InviterConnection, offer: RemoteOffer, entrance: JoinFiles, tell: Callable[[str], None], standby: bool = False
 ) -> None:
     """Install the issued certificate and start the remote daemon. On error, undo all changes and re-raise."""
     directories = NodeDirectories.from_environment()
@@ -21,7 +21,7 @@ def join_as_remote(
         tell("stopping this remote node; its services will move to other nodes")
         remoted_control.stop(directories)
     try:
-        admitted = host.ask(LetIn(()), Admitted)
+        admitted = host.ask(LetIn((), standby=standby), Admitted)
         entrance.put([*admitted.files, *remoted_control.settings_for(offer.port)])
         tell(f"starting this remote node and checking that the cluster can reach its TCP port {offer.port}")
         remoted_control.start(directories)

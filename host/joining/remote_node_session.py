@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from typing import TypeVar
+
 from host.joining.connection import JoinConnection
 from host.joining.inviting_node_session import NEXT_S
 from host.joining.messages import Admitted, Joined, LetIn, Machine, Running
 from host.joining.remote_node_admission import RemoteAdmission
 from ipc import exit_codes
 from manage.common.tool_error import Failure
+
+_Message = TypeVar("_Message")
 
 
 class RemoteJoinSession:
@@ -22,17 +26,18 @@ class RemoteJoinSession:
     def run(self) -> None:
         """Handle the machine's requests until it has joined. Raises Failure, OSError and ValueError."""
         self._visitor.answer(self._cluster.welcome(self._machine))
-        self._expect(LetIn)
+        request = self._expect(LetIn)
         self._visitor.answer(Admitted(self._cluster.files()))
         self._expect(Running)
-        self._cluster.enter()
+        self._cluster.enter(request.standby)
         self.is_member = True
         self._visitor.answer(Joined())
 
-    def _expect(self, kind: type) -> None:
+    def _expect(self, kind: type[_Message]) -> _Message:
         heard = self._visitor.receive(NEXT_S)
         if not isinstance(heard, kind):
             raise Failure(
                 exit_codes.PROTOCOL,
                 f"unexpected message {type(heard).__name__} from the joining node; expected {kind.__name__}",
             )
+        return heard
