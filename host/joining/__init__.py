@@ -5,6 +5,7 @@
 - `invitation_control`, `invitation`, `listener`, `inviting_node_session`, `member_admission`: the inviting node's side
   of a join
 - `new_node_client`: the new node's side of a join
+- `repeated_join`: confirmation that a machine already belongs to the inviting cluster
 - `join_checks`, `link_check`, `link_check_sockets`, `mtu_check`: preflight checks and network tests
 - `interface_matching`, `corosync_join`: the new node's links, for each cluster stack
 - `host_facts`, `config_file_transfer`, `node_service_control`, `node_removal`: the local machine's properties, files

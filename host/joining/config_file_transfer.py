@@ -30,6 +30,7 @@ from manage.common.tool_error import Failure
 HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
 """The files that hold the rollback state of a node that was migrated from another cluster manager."""
+USED_TOKEN = "used-token"
 _NOTES = "joining.json"
 BACKUP_PREFIX = "before-"
 """The name prefix of the backup directories that hold the files of this machine's previous cluster."""
@@ -39,7 +40,7 @@ _SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("config", DIREC
 _OWN: tuple[tuple[Place, str], ...] = (
     ("config", HA_CF), ("config", AUTHKEYS), ("config", "haresources"),
     ("state", "cib"), ("state", "pengine"), ("state", FROM_PACEMAKER), ("state", FROM_HEARTBEAT), ("state", ENGINE),
-    *_SHARED,
+    ("state", USED_TOKEN), *_SHARED,
 )  # fmt: skip
 """All files and directories that are specific to one cluster."""
 

@@ -19,9 +19,10 @@ from host.joining.invitation import Invitation, Kind
 from host.joining.inviting_node_session import JoinSession
 from host.joining.member_admission import MemberAdmission
 from host.joining.membership_lock import MembershipLock
-from host.joining.messages import PROTOCOL, Knock, Machine, Refused
+from host.joining.messages import PROTOCOL, Knock, Refused
 from host.joining.remote_node_admission import RemoteAdmission
 from host.joining.remote_node_session import RemoteJoinSession
+from host.joining.repeated_join import MembershipConfirmation
 from host.joining.token import SECRET_BYTES, JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -35,6 +36,7 @@ FIRST_MESSAGE_S = 10.0
 """The timeout for a client's first message."""
 CONNECTIONS_MAX = 16
 NOTES = "invitations"
+_Session = JoinSession | RemoteJoinSession | MembershipConfirmation
 
 
 class JoinListener:
@@ -85,7 +87,7 @@ class JoinListener:
             _log(f"{name!r} ({visitor.address}) was refused: {refusal}")
             visitor.answer(Refused(refusal))
             return
-        visit = self._visit(visitor, knock.machine)
+        visit = self._visit(visitor, knock)
         try:
             if knock.protocol != PROTOCOL:
                 visitor.answer(
@@ -107,15 +109,17 @@ class JoinListener:
             self._end(visit)
             _log(f"{name} ({visitor.address}) {'has joined' if visit.is_member else 'has not joined'}")
 
-    def _visit(self, visitor: JoinConnection, machine: Machine) -> JoinSession | RemoteJoinSession:
-        kind, name = self._invitation.kind, self._invitation.remote_name
+    def _visit(self, visitor: JoinConnection, knock: Knock) -> _Session:
+        kind, name, machine = self._invitation.kind, self._invitation.remote_name, knock.machine
+        if knock.proof:
+            return MembershipConfirmation(self._directories, visitor, knock, name)
         if kind == "member":
             lock = MembershipLock(f"the join of {machine.name}")
             return JoinSession(MemberAdmission(self._directories), visitor, machine, self._admit, lock)
         cluster = RemoteAdmission(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
         return RemoteJoinSession(cluster, visitor, machine)
 
-    def _end(self, visit: JoinSession | RemoteJoinSession) -> None:
+    def _end(self, visit: _Session) -> None:
         try:
             if isinstance(visit, JoinSession):
                 visit.end()

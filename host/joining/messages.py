@@ -108,6 +108,8 @@ class Knock(Struct, frozen=True, tag=True):
     protocol: int
     secret: bytes
     machine: Machine
+    proof: bytes = b""
+    """Set by a machine that asks whether it already belongs to this cluster. The reply is then Joined or Refused."""
 
 
 class TryPaths(Struct, frozen=True, tag=True):
