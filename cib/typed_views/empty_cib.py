@@ -12,8 +12,9 @@ _EMPTY = (
     '<cib crm_feature_set="{feature_set}" validate-with="{schema}" epoch="0" num_updates="0" admin_epoch="0">'
     "<configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"
 )
-_AUTOMATIC_ELEMENTS = ("cluster_property_set", "node")
-_AUTOMATIC_PROPERTIES = ("cluster-infrastructure", "dc-version", "have-watchdog", "last-node-id")
+_AUTOMATIC_ELEMENTS = ("cluster_property_set", "node", "meta_attributes")
+_AUTOMATIC_PROPERTIES = ("cluster-infrastructure", "dc-version", "have-watchdog", "last-node-id", "cluster-name")
+_INITIAL_DEFAULT = ("resource-stickiness", "1")
 
 
 def empty_document() -> Document:
@@ -22,11 +23,13 @@ def empty_document() -> Document:
 
 
 def is_unconfigured(document: Document) -> bool:
-    """Return whether the configuration holds nothing but the entries that a DC writes by itself.
+    """Return whether the configuration holds nothing but the entries that a DC or `crm cluster init` writes.
 
     A new node has such a document if it was its own DC for a moment before it joined the cluster.
     """
     return all(
-        each.get("name") in _AUTOMATIC_PROPERTIES if each.tag == "nvpair" else each.tag in _AUTOMATIC_ELEMENTS
+        each.get("name") in _AUTOMATIC_PROPERTIES or (each.get("name"), each.get("value")) == _INITIAL_DEFAULT
+        if each.tag == "nvpair"
+        else each.tag in _AUTOMATIC_ELEMENTS
         for each in document.root.iterfind("configuration/*//*")
     )

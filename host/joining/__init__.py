@@ -1,6 +1,6 @@
 """Creates a cluster, and adds members and remote nodes to it.
 
-- `bootstrap`, `initial_config`: creation of a cluster
+- `bootstrap`, `initial_config`, `static_cluster`: creation of a cluster
 - `token`, `messages`, `connection`: the join token, protocol and TLS connection
 - `invitation_control`, `invitation`, `listener`, `inviting_node_session`, `member_admission`: the inviting node's side
   of a join

@@ -17,6 +17,7 @@ from manage.actions.edit_configuration import edit
 from manage.cib_backend import Backend, BackendError
 from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
+from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line
 
 SECRET_BYTES = 32
@@ -25,36 +26,51 @@ _POLL_S = 0.1
 
 
 def create_cluster(
-    backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine
+    backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0
 ) -> None:
     """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
-    files = first_files(links, name, engine)
-    if engine == "corosync":
-        service_control.stop()
+    start_node(entrance, first_files(links, name, engine, deadtime_s), engine)
     try:
-        entrance.put(files)
-        node_service_control.start()
         _wait_until_it_runs(backend)
-        edit(backend, lambda copy: load_objects(copy, [parse_line(line) for line in _settings(name)], "update"))
+        edit(backend, lambda copy: add_initial_settings(copy, name))
     except BaseException:
         roll_back_join(entrance)
         raise
 
 
-def first_files(links: Sequence[Interface], name: str, engine: Engine) -> list[File]:
-    """Return the configuration files of a new cluster, with newly generated keys."""
-    is_own = engine == "heartbeat"
-    ha_cf = initial_config.ha_cf(os.uname().nodename, links) if is_own else initial_config.ha_cf_on_corosync()
+def start_node(entrance: JoinFiles, files: Sequence[File], engine: Engine) -> None:
+    """Install a new cluster's files and start this node. On error, undo all changes and raise Failure."""
+    if engine == "corosync":
+        service_control.stop()
+    try:
+        entrance.put(files)
+        node_service_control.start()
+    except BaseException:
+        roll_back_join(entrance)
+        raise
+
+
+def first_files(links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0) -> list[File]:
+    """Return the configuration files of a new cluster, with new keys. A `deadtime_s` of 0 selects the default."""
+    key = os.urandom(SECRET_BYTES)
+    if engine == "corosync":
+        return node_files(initial_config.ha_cf_on_corosync(), key) + corosync_join.first_files(name, links, deadtime_s)
+    ha_cf = initial_config.ha_cf(os.uname().nodename, links, deadtime_s=deadtime_s or initial_config.DEADTIME_S)
+    return node_files(ha_cf, key)
+
+
+def node_files(ha_cf: str, key: bytes) -> list[File]:
+    """Return the two files that a node needs on either cluster stack."""
     return [
-        File("config", AUTHKEYS, initial_config.authkeys(os.urandom(SECRET_BYTES)).encode(), 0o600),
+        File("config", AUTHKEYS, initial_config.authkeys(key).encode(), 0o600),
         File("config", HA_CF, ha_cf.encode(), 0o644),
-        *(() if is_own else corosync_join.first_files(name, links)),
     ]
 
 
-def _settings(name: str) -> tuple[str, ...]:
-    """Return the initial configuration. As with crmsh and pcs, stickiness prevents moves that only balance load."""
-    return f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
+def add_initial_settings(copy: WorkingCopy, name: str) -> None:
+    """Add the initial configuration. As with crmsh and pcs, stickiness prevents moves that only balance load."""
+    lines = f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
+    load_objects(copy, [parse_line(line) for line in lines], "update")
 
 
 def _wait_until_it_runs(backend: Backend) -> None:

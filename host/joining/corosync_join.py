@@ -11,7 +11,7 @@ from pathlib import Path
 from crmd.corosync_conf import runs_no_cluster
 from heartbeat.config.cluster_stack import FILE_NAME as ENGINE
 from heartbeat.config.corosync_conf import Section, encoded
-from heartbeat.corosync import config_files
+from heartbeat.corosync import config_files, timeouts
 from heartbeat.network.interfaces import family_of
 from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import Rollout
@@ -25,12 +25,19 @@ from manage.common.tool_error import Failure
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
 
-def first_files(cluster: str, links: Sequence[Interface]) -> list[File]:
+def first_files(cluster: str, links: Sequence[Interface], token_s: int) -> list[File]:
     """Return the Corosync configuration, key and stack record for a new cluster."""
     conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
+    return new_files(conf, os.urandom(node_list.KEY_BYTES), token_s)
+
+
+def new_files(conf: str, key: bytes, token_s: int) -> list[File]:
+    """Return the files for a corosync.conf and a key. A `token_s` of 0 keeps the token timeout."""
+    if token_s:
+        conf = timeouts.with_token(conf, token_s * 1000)
     return [
         File("corosync", config_files.CONF.name, encoded(conf), 0o644),
-        File("corosync", config_files.KEY.name, os.urandom(node_list.KEY_BYTES), 0o400),
+        File("corosync", config_files.KEY.name, key, 0o400),
         _ENGINE,
     ]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from heartbeat.config.links import UDP_PORT_DEFAULT
 from host.joining.messages import Interface
@@ -15,9 +15,12 @@ warntime {warntime}ms
 deadtime {deadtime}
 # How long a node waits for the others at startup.
 initdead {initdead}
-# In a two-node cluster, a starting node runs no resources until it has seen its peer.
-wait_for_all two
 """
+_WAIT_FOR_PEER = (
+    "# In a two-node cluster, a starting node runs no resources until it has seen its peer.",
+    "wait_for_all two",
+)
+_WAIT_FOR_ALL = ("# Prevents reinstalled machines from forming a second cluster.", "wait_for_all on")
 _ON_COROSYNC = """\
 # Nodes, links, timeouts and quorum are configured in /etc/corosync/corosync.conf.
 engine corosync
@@ -33,8 +36,10 @@ def ha_cf(
     *,
     deadtime_s: int = DEADTIME_S,
     writer: str = "crm cluster init",
+    all_nodes: Mapping[str, Sequence[str]] | None = None,
 ) -> str:
-    """Return the ha.cf of a new cluster with one node."""
+    """Return the ha.cf of a new cluster with one node, or with `all_nodes` and their address on each link."""
+    nodes = all_nodes or {node: [link.address for link in links]}
     lines = [f"# Written by '{writer}'. Run 'heartbeat check' after editing this file."]
     times = _TIMES.format(
         keepalive=deadtime_s * 1000 // 6,
@@ -42,11 +47,11 @@ def ha_cf(
         deadtime=deadtime_s,
         initdead=max(30, 2 * deadtime_s),
     )
-    lines += times.splitlines()
+    lines += [*times.splitlines(), *(_WAIT_FOR_ALL if all_nodes else _WAIT_FOR_PEER)]
     if port != UDP_PORT_DEFAULT:
         lines.append(f"udpport {port}")
-    lines += [f"ucast {link.device} {link.address}" for link in links]
-    return "\n".join([*lines, "auto_failback on", f"node {node}", ""])
+    lines += [f"ucast {link.device} {its[index]}" for index, link in enumerate(links) for its in nodes.values()]
+    return "\n".join([*lines, "auto_failback on", *(f"node {name}" for name in nodes), ""])
 
 
 def ha_cf_on_corosync() -> str:
