@@ -44,6 +44,13 @@ class Secret(Struct, frozen=True):
         """Return the value stored on this node. Raises Failure."""
         return _convert_errors(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
 
+    def has_value(self, value: str) -> bool:
+        """Return whether this node stores the given value."""
+        try:
+            return self.read() == value
+        except Failure:
+            return False
+
     def write(self, value: str, nodes: Sequence[str]) -> list[str]:
         """Store the value locally and then on the other nodes. Return their errors; a local error raises Failure."""
         path = self.path
