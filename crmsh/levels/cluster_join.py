@@ -11,9 +11,11 @@ from contextlib import contextmanager
 from cib.configuration import nodes
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
+from crmsh.levels.cluster_info import machine_setup
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node, report_joined
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
+from crmsh.levels.unattended_setup import IF_NEEDED, JoinCommand, SetupResult, read_secret_line, report_unchanged
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
 from heartbeat.corosync import config_files
 from heartbeat.ip_addresses import on_device
@@ -32,14 +34,22 @@ from host.joining.messages import Finding, RemoteOffer
 from host.joining.new_node_client import JoinFindings, examine, has_joined, join_as_member, roll_back_join
 from host.joining.remote_node_admission import check_remote_name, refuse_earlier_versions
 from host.joining.remote_node_client import join_as_remote
+from host.joining.repeated_join import confirm_membership, is_used_token, remember_token
 from host.joining.token import InvalidToken, JoinToken
 from ipc.files.node_directories import NodeDirectories
 from manage.cib_backend import BackendError
+from manage.common.option_parser import REQUIRED, Option, Parsed, parse
 
 VALID = "--valid"
 _WITHDRAW = "--withdraw"
 _KINDS: dict[str, Kind] = {"--remote": "remote", "--guest": "guest"}
 _USAGE = "usage: add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]"
+_JOIN_OPTIONS = (
+    Option("if_needed", (IF_NEEDED,)),
+    Option("standby", ("--standby",)),
+    Option("token_file", ("--token-file",), value=REQUIRED),
+)
+_JOIN_COMMAND = re.compile(r"(?:pacekeeper +)?crm +cluster +join +'?([^' ]+)'? +(.+)")
 
 
 def add(session: ShellSession, arguments: list[str]) -> None:
@@ -110,7 +120,7 @@ def print_invitation(session: ShellSession, address: str, minutes: int, name: st
         f"run this single-use command as root on {where} within {minutes} minutes (prefix it with "
         "'pacekeeper' if crmsh is installed there):"
     )
-    session.out(line)
+    session.report(JoinCommand(line), line)
 
 
 def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence: str) -> None:
@@ -128,6 +138,8 @@ def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence
 
 def roll_back_interrupted_join(session: ShellSession, entrance: JoinFiles) -> None:
     """Roll back the changes of an earlier join that was killed."""
+    if entrance.is_open and session.dry_run:
+        raise CommandError("--dry-run: an earlier join was interrupted, and would be completed or rolled back first")
     if entrance.is_open:
         session.info("an earlier join was interrupted: rolling back its changes")
         roll_back_join(entrance)
@@ -175,38 +187,89 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
 def join(session: ShellSession, arguments: list[str]) -> None:
     """Join this machine to the cluster that issued the token."""
     require_live_cib(session)
-    if len(arguments) != 2:
-        raise CommandError("join: expected ADDRESS TOKEN, as printed by 'crm cluster add' on a cluster node")
-    where, token = parse_endpoint(arguments[0]), _token(arguments[1])
-    entrance = JoinFiles(NodeDirectories.from_environment())
-    here = os.uname().nodename
-    if entrance.is_open and session.dry_run:
-        raise CommandError("--dry-run: an earlier join was interrupted, and would be completed or rolled back first")
-    if entrance.is_open and has_joined(session.backend, here):
+    options = parse(_JOIN_OPTIONS, arguments)
+    where, token = _read_invitation(session, options)
+    directories, here = NodeDirectories.from_environment(), os.uname().nodename
+    entrance, standby = JoinFiles(directories), options.has("standby")
+    if entrance.is_open and not session.dry_run and has_joined(session.backend, here):
+        if options.has("if_needed"):
+            _require_membership(session, where, token)
         session.info(f"{here} has already joined")
         finish(session, entrance)
+        session.report(SetupResult("changed"))
         return
     roll_back_interrupted_join(session, entrance)
-    if not is_remote_machine(NodeDirectories.from_environment().config):
+    is_remote = is_remote_machine(directories.config)
+    if options.has("if_needed") and (is_remote or has_cluster()):
+        _require_membership(session, where, token)
+        runs = bool(remoted_control.process(directories)) or machine_setup(session.backend).state == "running"
+        report_unchanged(session, f"{here} has already joined", is_stopped=not runs)
+        return
+    if not is_remote:
         refuse_running(session)
     nothing = f"{here} has not joined, and nothing was changed"
     refuse_findings(session, [*about_name(here), *other_software(but_corosync=True)], nothing)
+    with _connected(where, token, nothing) as inviting:
+        session.info("comparing this machine with the cluster nodes and testing the network")
+        examined = examine(inviting, token, session.info)
+        welcome, offer = examined.welcome, examined.welcome.remote
+        if standby and not welcome.voters:
+            text = f"the version on {welcome.machine.name} does not support --standby"
+            raise CommandError(f"{nothing}: {text}. Run 'crm cluster add' on an upgraded node")
+        found = [*examined.findings, *_check_node_type(offer, nothing), *corosync_conflicts(welcome.engine)]
+        refuse_findings(session, found, nothing)
+        session.report(SetupResult("changed"))
+        if session.dry_run:
+            return
+        if offer is None:
+            _join(session, inviting, examined, entrance, standby)
+        else:
+            _join_as_remote(session, inviting, offer, entrance, standby)
+    remember_token(directories, token)
+    finish(session, entrance)
+    if offer is not None:
+        report_joined(session, offer, welcome.cluster or "the cluster")
+    if standby:
+        name = offer.node if offer else here
+        session.info(f"{name} is in standby: run 'crm node online {name}' on a cluster node to let it run resources")
+
+
+def _read_invitation(session: ShellSession, options: Parsed) -> tuple[tuple[str, int], JoinToken]:
+    """Return the inviting node's endpoint and the token. An address argument overrides the one in a token file."""
+    words = options.words
+    if len(words) not in ((0, 1) if options.has("token_file") else (2,)):
+        raise CommandError(
+            "join: expected ADDRESS TOKEN, as printed by 'crm cluster add' on a cluster node, or --token-file FILE"
+        )
+    if len(words) == 2:
+        return parse_endpoint(words[0]), _token(words[1])
+    line, place = read_secret_line(session, options.get("token_file"), "a token or the output of 'crm cluster add'")
+    if command := _JOIN_COMMAND.fullmatch(line):
+        words, line = words or [command[1]], command[2]
+    token = _token(line, f"{place}: ")
+    if not words:
+        raise CommandError(f"{place}: the line has only a token: add the inviting node's address to the command")
+    return parse_endpoint(words[0]), token
+
+
+def _require_membership(session: ShellSession, where: tuple[str, int], token: JoinToken) -> None:
+    """Raise CommandError unless this machine belongs to the cluster that issued the token."""
+    directories, setup = NodeDirectories.from_environment(), machine_setup(session.backend)
+    if is_used_token(directories, token) and (setup.state == "remote" or setup.node in setup.nodes):
+        return
+    if session.dry_run:
+        raise CommandError("--dry-run: confirming this node's membership would use up the token")
+    with _connected(where, token, f"cannot confirm that {setup.node} belongs to the inviting cluster") as inviting:
+        confirm_membership(inviting, token, directories)
+    remember_token(directories, token)
+
+
+@contextmanager
+def _connected(where: tuple[str, int], token: JoinToken, nothing: str) -> Iterator[InviterConnection]:
+    """Connect to the inviting node, and convert protocol errors to a CommandError that begins with `nothing`."""
     try:
         with clean_exit_on_signal(), connect(*where, token) as inviting:
-            session.info("comparing this machine with the cluster nodes and testing the network")
-            examined = examine(inviting, token, session.info)
-            offer = examined.welcome.remote
-            refuse_findings(
-                session,
-                [*examined.findings, *_check_node_type(offer, nothing), *corosync_conflicts(examined.welcome.engine)],
-                nothing,
-            )
-            if session.dry_run:
-                return
-            if offer is None:
-                _join(session, inviting, examined, entrance)
-            else:
-                _join_as_remote(session, inviting, offer, entrance)
+            yield inviting
     except JoinRefused as error:
         raise CommandError(f"{nothing}: {error}") from None
     except NotTrusted as error:
@@ -221,9 +284,6 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     except (OSError, ValueError) as error:
         more = f"  check that this is a node's address and that its firewall allows TCP port {where[1]}"
         raise CommandError(f"{nothing}: {where[0]} does not respond ({error})", (more,)) from None
-    finish(session, entrance)
-    if offer is not None:
-        report_joined(session, offer, examined.welcome.cluster or "the cluster")
 
 
 def corosync_conflicts(engine: Engine) -> list[Finding]:
@@ -269,16 +329,18 @@ def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
 
 
 def _join_as_remote(
-    session: ShellSession, inviting: InviterConnection, offer: RemoteOffer, entrance: JoinFiles
+    session: ShellSession, inviting: InviterConnection, offer: RemoteOffer, entrance: JoinFiles, standby: bool
 ) -> None:
     can_prompt(session)
     text = "this machine is already a remote node. Installing the new certificate stops it and moves its resources away"
     if remoted_control.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Continue?"):
         raise CommandError(f"{text}. Nothing was changed: confirm at the prompt, or use -y")
-    join_as_remote(inviting, offer, entrance, session.info)
+    join_as_remote(inviting, offer, entrance, session.info, standby)
 
 
-def _join(session: ShellSession, inviting: InviterConnection, examined: JoinFindings, entrance: JoinFiles) -> None:
+def _join(
+    session: ShellSession, inviting: InviterConnection, examined: JoinFindings, entrance: JoinFiles, standby: bool
+) -> None:
     welcome, here = examined.welcome, os.uname().nodename
     can_prompt(session)
     if welcome.replaceable:
@@ -293,7 +355,9 @@ def _join(session: ShellSession, inviting: InviterConnection, examined: JoinFind
         raise CommandError("this machine already has cluster files: confirm at the prompt or use -y to move them aside")
     if welcome.engine == "corosync":
         confirm_corosync_files(session)
-    join_as_member(inviting, examined, entrance, session.info, replaces=welcome.replaceable, force=session.force)
+    join_as_member(
+        inviting, examined, entrance, session.info, replaces=welcome.replaceable, force=session.force, standby=standby
+    )
     members = ", ".join(member.name for member in welcome.members)
     session.info(f"{here} is a member of {welcome.cluster or 'the cluster'}, with {members}")
 
@@ -328,8 +392,8 @@ def parse_endpoint(word: str) -> tuple[str, int]:
         raise CommandError(f"join: '{word}': expected {error.expected}") from None
 
 
-def _token(word: str) -> JoinToken:
+def _token(word: str, place: str = "") -> JoinToken:
     try:
         return JoinToken.parse(word)
     except InvalidToken as error:
-        raise CommandError(f"invalid token: {error}") from None
+        raise CommandError(f"{place}invalid token: {error}") from None

@@ -8,6 +8,7 @@ would leave the last node without quorum.
 
 from __future__ import annotations
 
+import os
 import time
 from contextlib import suppress
 from functools import partial
@@ -19,11 +20,13 @@ from crmsh.levels import cluster_on_corosync, cluster_qdevice, cluster_remote_no
 from crmsh.levels.cluster_leave import change_files, evacuate_node
 from crmsh.levels.command_framework import YES, CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.unattended_setup import IF_NEEDED, SetupResult
+from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.ha_cf_editing import without_node
 from heartbeat.corosync.config_files import CONF, KEY
 from heartbeat.file_changes import RemoveNode
 from heartbeat.ip_addresses import is_loopback
-from host.corosync import local_corosync
+from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import unused_addresses
 from host.joining.host_facts import addresses_of
@@ -58,29 +61,75 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
     cluster_remote_nodes.reject_on_remote_node("remove")
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
-        if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE):
-            raise CommandError(f"remove: unknown option '{option}': expected -F, -y or --qdevice")
+        if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE, IF_NEEDED):
+            raise CommandError(f"remove: unknown option '{option}': expected -F, -y, --if-needed or --qdevice")
     force = session.force or any(option in FORCE for option in options)
     names = list(dict.fromkeys(word for word in arguments if word not in options))
     if _DEVICE in options:
         if names:
             raise CommandError(f"remove: {_DEVICE} takes no node")
+        if IF_NEEDED in options:
+            raise CommandError(f"remove: {IF_NEEDED} applies only to nodes")
         cluster_qdevice.remove(session, agreed=force or any(option in YES for option in options))
+        session.report(SetupResult("changed"))
         return
     if not names:
         raise CommandError("remove: no node was given; usage: remove [-F] [-y] NODE…")
+    unfinished: list[str] = []
+    if IF_NEEDED in options:
+        names, unfinished = _still_present(session, names)
+        if not names:
+            session.report(SetupResult("unchanged"))
+            return
     remotes = [name for name in names if name in remote_names(session.backend.parsed())]
-    members = [name for name in names if name not in remotes]
+    members = [name for name in names if name not in (*remotes, *unfinished)]
     _check(session, members, force)
     question = f"Stop {', '.join(names)} and remove {'it' if len(names) == 1 else 'them'} from the cluster permanently?"
     can_prompt(session)
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
         raise CommandError("nothing was removed: confirm at the prompt, or use -y")
+    for name in unfinished:
+        session.info(f"{name} has no vote, but its removal is not complete")
+        if not session.dry_run and name in session.backend.client().state().members:
+            _make_leave(session, name)
+        _remove_traces(session, name)
     for name in remotes:
         _evacuate_remote(session, name, force)
         cluster_remote_nodes.remove_remote_node(session, name, force)
     for name in members:
         _remove(session, name, force)
+    session.report(SetupResult("changed"))
+
+
+def _still_present(session: ShellSession, names: list[str]) -> tuple[list[str], list[str]]:
+    """Return the nodes that must still be removed, and those among them that are no longer in the CIB.
+
+    An interrupted removal leaves a node in the membership or in the node list of the cluster stack.
+    """
+    state, copy = session.backend.client().state(), read_copy(session.backend)
+    if not state.quorate:
+        raise CommandError("this node has no quorum, so its node list may be outdated: nothing was removed")
+    configured = {*copy.all_node_names(), *(name for name in names if copy.find_node(name) is not None)}
+    present = {*configured, *state.members, *_nodes_of_stack()}
+    for name in names:
+        if name == state.node:
+            raise CommandError(f"'{name}' is the local node: run 'crm cluster leave' to remove it")
+        if name not in present:
+            session.info(f"{name} is not a node of this cluster")
+    names = [name for name in names if name in present]
+    return names, [name for name in names if name not in configured]
+
+
+def _nodes_of_stack() -> list[str]:
+    """Return the nodes in the local corosync.conf or ha.cf."""
+    if local_corosync.is_engine():
+        with local_corosync.conf_errors_as_failure():
+            return [node.name for node in node_list.listed(local_corosync.read_root())]
+    path = NodeDirectories.from_environment().config / "ha.cf"
+    config = read_ha_cf(path, os.uname().nodename).config
+    if config is None:
+        raise CommandError(f"{path} has errors: run 'heartbeat check' for details")
+    return list(config.nodes)
 
 
 def _evacuate_remote(session: ShellSession, name: str, force: bool) -> None:
@@ -130,11 +179,18 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
         elif session.backend.live and not is_member:
             session.warning(f"the real command first stops {name} over ssh. The dry run has not checked that it can.")
         edit(session.backend, partial(remove_node, name=name), force)
+    if not session.dry_run:
+        session.info(f"{name} is stopped and no longer has a vote")
+    _remove_traces(session, name)
+
+
+def _remove_traces(session: ShellSession, name: str) -> None:
+    """Remove a node that has no vote from the status section and from the files of the other nodes."""
+    ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
     delete_node_status(session.backend, name, name)
     if session.dry_run:
         return
-    session.info(f"{name} is stopped and no longer has a vote")
-    if on_corosync:
+    if session.backend.live and local_corosync.is_engine():
         rollout = Rollout(session.backend.client())
         rollout.remove(name)
         rollout.wait_until_applied()
@@ -165,6 +221,10 @@ def _dismiss(session: ShellSession, name: str, force: bool) -> None:
     """Make a member leave permanently. Raise CommandError if it does not leave."""
     evacuate_node(session, name, force)
     edit(session.backend, partial(remove_node, name=name), force)
+    _make_leave(session, name)
+
+
+def _make_leave(session: ShellSession, name: str) -> None:
     change_files(session, RemoveNode(name, ends=True))
     _wait_until_gone(session, name, STOP_S_MAX)
 

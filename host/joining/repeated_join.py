@@ -21,12 +21,13 @@ from crmd.remote_access.remote_node_certificates import (
 )
 from heartbeat.config.authkeys import read_authkeys
 from host.joining.config_file_transfer import AUTHKEYS, USED_TOKEN
-from host.joining.connection import InviterConnection, JoinConnection, JoinRefused, Unreachable
+from host.joining.connection import InviterConnection, JoinConnection, JoinRefused
 from host.joining.host_facts import this_machine
 from host.joining.messages import PROTOCOL, Joined, Knock
 from host.joining.token import JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import Unreachable
 from manage.cib_backend import LiveBackend
 from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
@@ -53,7 +54,7 @@ def confirm_membership(inviting: InviterConnection, token: JoinToken, directorie
     try:
         inviting.ask(Knock(PROTOCOL, token.secret, this_machine(), _proof(credential, token.secret)), Joined)
     except Unreachable:
-        raise JoinRefused("the inviting node's version cannot confirm a membership. Upgrade that node") from None
+        raise JoinRefused("the inviting node gave no confirmation. Upgrade it if it runs an earlier version") from None
 
 
 class MembershipConfirmation:

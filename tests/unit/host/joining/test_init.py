@@ -34,7 +34,7 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
         monkeypatch.setenv(f"PACEKEEPER_{name}_DIR", str(tmp_path / name))
     begun: list[object] = []
 
-    def begin(_backend: object, _entrance: object, links: Sequence[Interface], name: str, _engine: str) -> None:
+    def begin(_backend: object, _entrance: object, links: Sequence[Interface], name: str, *_: object) -> None:
         begun.append((name, [link.device for link in links]))
 
     monkeypatch.setattr(cluster_init, "create_cluster", begin)
