@@ -1,60 +1,58 @@
-"""Convert configuration objects to JSON, with attribute sets as plain mappings."""
+"""Export configuration objects as JSON that `from_json` reads without loss."""
 
 from __future__ import annotations
 
 import json
 
-from cib.tree.xml import Element, children, tag_of
-from manage.configuration.sections import RESOURCES, kind_of
-from manage.language.secret_values import shown
+from msgspec import Struct
 
-_SETS = {
-    "instance_attributes": "params",
-    "meta_attributes": "meta",
-    "utilization": "utilization",
-    "cluster_property_set": "values",
-}
-"""The JSON key for each type of attribute set."""
+from cib.tree.xml import Element, is_comment, remove_element, to_line
+from manage.configuration.comments import comment_lines
+from manage.configuration.json_fields import element_of, fields_of
+from manage.configuration.object_comparison import are_equivalent, significant_ids
+from manage.configuration.sections import RESOURCES, kind_of
+from manage.language.secret_values import without_secrets
+
+
+class ConfigurationObjects(Struct, frozen=True):
+    """Configuration objects, in the form that `crm configure apply` reads."""
+
+    objects: list[dict[str, object]]
+    """Each object has its type in `kind`, and its XML attributes as further keys."""
 
 
 def json_of(elements: list[Element], obscure: tuple[str, ...]) -> str:
     """Return the objects as a JSON array, masking values whose names match a pattern in `obscure`."""
-    return json.dumps([values_of(element, obscure) for element in elements], indent=2)
+    return json.dumps(exported(elements, obscure).objects, indent=2)
+
+
+def exported(elements: list[Element], obscure: tuple[str, ...]) -> ConfigurationObjects:
+    """Return the JSON values of objects that belong to one configuration."""
+    configuration = next(elements[0].iterancestors("configuration"), None) if elements else None
+    significant = frozenset[str]() if configuration is None else significant_ids(configuration)
+    return ConfigurationObjects([_export(each, obscure, significant) for each in elements])
 
 
 def values_of(element: Element, obscure: tuple[str, ...]) -> dict[str, object]:
     """Return the JSON value of one configuration object."""
-    return {"kind": kind_of(element), **_fields(element, obscure)}
+    return exported([element], obscure).objects[0]
 
 
-def _fields(element: Element, obscure: tuple[str, ...]) -> dict[str, object]:
-    """Convert an element to a dict of its attributes, attribute sets, member IDs and other children by tag."""
-    fields: dict[str, object] = {str(name): str(value) for name, value in element.attrib.items()}
-    if element.tag in ("cluster_property_set", "meta_attributes"):
-        fields["values"] = _pairs(element, obscure)
-        return fields
-    lists: dict[str, list[object]] = {}
-    for child in children(element):
-        tag = tag_of(child)
-        if tag in _SETS and all(inner.tag == "nvpair" for inner in children(child)):
-            known = fields.setdefault(_SETS[tag], {})
-            assert isinstance(known, dict)
-            # If several sets define a name, use the first.
-            known.update({name: value for name, value in _pairs(child, obscure).items() if name not in known})
-        elif tag in RESOURCES:
-            lists.setdefault("members", []).append(child.get("id"))
-        elif tag == "operations":
-            lists.setdefault("operations", []).extend(_fields(operation, obscure) for operation in children(child))
-        elif not tag.startswith("#"):
-            lists.setdefault(tag, []).append(_fields(child, obscure))
-    return {**fields, **lists}
-
-
-def _pairs(element: Element, obscure: tuple[str, ...]) -> dict[str, str | None]:
-    found: dict[str, str | None] = {}
-    for pair in children(element):
-        if pair.tag == "nvpair":
-            name = pair.get("name", "")
-            value = pair.get("value")
-            found[name] = None if value is None else shown(name, value, obscure)
+def _export(element: Element, obscure: tuple[str, ...], significant: frozenset[str]) -> dict[str, object]:
+    own, kind = without_secrets(element, obscure), kind_of(element)
+    found = {"kind": kind, **fields_of(own)}
+    if comments := comment_lines(element):
+        found["comments"] = list(comments)
+    for each in [*filter(is_comment, own.iter()), *own.iterchildren(*RESOURCES)]:
+        remove_element(each)
+    # Plain mappings cannot express scores, references or overridden values.
+    if not _is_expressible(kind, own, significant):
+        found["xml"] = to_line(own)
     return found
+
+
+def _is_expressible(kind: str, element: Element, significant: frozenset[str]) -> bool:
+    try:
+        return are_equivalent(element, element_of(kind, fields_of(element)), significant)
+    except ValueError:
+        return False

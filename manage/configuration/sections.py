@@ -18,6 +18,7 @@ SECTION_ORDER = (
     "rsc_defaults",
     "op_defaults",
 )
+REQUIRED_SECTIONS = SECTION_ORDER[:4]
 
 CONTAINERS = ("group", "clone", "master", "bundle")
 RESOURCES = ("primitive", *CONTAINERS)

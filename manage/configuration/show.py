@@ -18,7 +18,15 @@ from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.comments import comment_lines, comment_lines_above
 from manage.configuration.object_sort_order import as_shown
 from manage.configuration.resource_references import refers_to
-from manage.configuration.sections import configuration_in, kind_of, object_id, objects_of, outermost, section_for
+from manage.configuration.sections import (
+    REQUIRED_SECTIONS,
+    configuration_in,
+    kind_of,
+    object_id,
+    objects_of,
+    outermost,
+    section_for,
+)
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import RawXml
 from manage.language.quoting_and_highlighting import PLAIN, Style, Writer
@@ -128,10 +136,9 @@ def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] 
         for element in children(section):
             if to_line(element) not in keep:
                 section.remove(element)
-    required = ("crm_config", "nodes", "resources", "constraints")
-    for name in required:
+    for name in REQUIRED_SECTIONS:
         section_for(Tree(cib), "", name)
     for section in children(root):
-        if not children(section) and section.tag not in required:
+        if not children(section) and section.tag not in REQUIRED_SECTIONS:
             root.remove(section)
     return to_text(without_secrets(cib, obscure) if obscure else cib, declaration=True)
