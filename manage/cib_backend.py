@@ -12,7 +12,7 @@ from cib.errors import CibError, ParseError
 from cib.requests import Request, Write
 from cib.tree.xml import Element, children, parse_xml
 from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError, names_server
-from crmd.messages import WritesTried
+from crmd.messages import CibContent, WritesTried
 from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.files.atomic_write import read_whole
@@ -65,6 +65,10 @@ class Backend(ABC):
         known = self._known
         return known is not None and known[1].root is cib and _configuration(known[0]) == _configuration(self.read())
 
+    def is_filtered(self) -> bool:
+        """Return whether ACLs may hide part of the CIB from the user. Raises BackendError."""
+        return False
+
     @abstractmethod
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         """Apply the requests atomically and return the result of each. Raises BackendError."""
@@ -100,6 +104,11 @@ class FileBackend(Backend):
         document = _document(data, self._path)
         access = acls.access_for(document, subject)
         return data if access is None else _convert_errors(lambda: access.readable(document)).to_bytes()
+
+    def is_filtered(self) -> bool:
+        """Return whether the file's ACLs may hide part of it from the user. Raises BackendError."""
+        subject = _subject(self._user)
+        return subject is not None and acls.restrictions_for(_document(self.content(), self._path), subject) is not None
 
     def content(self) -> bytes:
         """Return the file's decompressed content without applying ACLs. Raises BackendError."""
@@ -213,6 +222,15 @@ class LiveBackend(Backend):
         if writes[-1].force:
             self._warn_of_minority(tried.kept_on)
         return tried
+
+    def is_filtered(self) -> bool:
+        """Ask the controller, which sends the user's restrictions at the start of a subscription."""
+        if not (self._user or os.geteuid() or names_server()):
+            return False  # ACLs never apply to root.
+        try:
+            return next(each for each in self.client().watch() if isinstance(each, CibContent)).part is not None
+        except ClientError as error:
+            raise BackendError(error.rc, error.text, error.details) from error
 
     def _warn_of_minority(self, kept_on: int) -> None:
         if kept_on and not self._is_majority(kept_on):

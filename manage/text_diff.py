@@ -5,12 +5,13 @@ from __future__ import annotations
 import difflib
 import re
 
-from cib.tree.xml import MalformedXml
+from cib.tree.xml import Element, MalformedXml, serialise, to_text, without_status
 from ipc import exit_codes
 from manage.common.tool_error import Failure
+from manage.configuration.sections import configuration_in
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.secret_values import PATTERNS
+from manage.language.secret_values import PATTERNS, without_secrets
 
 CONTEXT = 3
 """The number of context lines around each change."""
@@ -28,8 +29,21 @@ def configuration_differences(before: bytes, after: bytes, names: tuple[str, str
 
     Secrets are masked, but a changed secret still appears as a changed line.
     """
+    return _masked_differences(_with_masks(before), _with_masks(after), names, context)
+
+
+def exact_differences(before: Element, after: Element, names: tuple[str, str], obscure: tuple[str, ...]) -> list[str]:
+    """Return a masked diff of two CIBs in crm syntax, or in XML if crm syntax does not show their difference."""
+    old, new = (_with_masks(serialise(without_status(each)), obscure) for each in (before, after))
+    if old == new:
+        roots = map(configuration_in, (before, after))
+        old, new = (_paired(to_text(each), to_text(without_secrets(each, obscure))) for each in roots)
+    return _masked_differences(old, new, names, CONTEXT)
+
+
+def _masked_differences(old: str, new: str, names: tuple[str, str], context: int) -> list[str]:
     found = []
-    for line in differences(_with_masks(before), _with_masks(after), names, context):
+    for line in differences(old, new, names, context):
         _, is_pair, shown = line.partition(_SHOWN)
         found.append(line[0] + shown if is_pair else line)
     return found
@@ -40,9 +54,13 @@ def configuration_text(data: bytes) -> str:
     return _text(data, PATTERNS)
 
 
-def _with_masks(data: bytes) -> str:
+def _with_masks(data: bytes, obscure: tuple[str, ...] = PATTERNS) -> str:
     """Return the configuration with each line in both real and masked form, so that a diff detects changed secrets."""
-    pairs = zip(_text(data, ()).splitlines(), _text(data, PATTERNS).splitlines(), strict=True)
+    return _paired(_text(data, ()), _text(data, obscure))
+
+
+def _paired(real: str, masked: str) -> str:
+    pairs = zip(real.splitlines(), masked.splitlines(), strict=True)
     return "\n".join(f"{line}{_SHOWN}{shown}" for line, shown in pairs)
 
 

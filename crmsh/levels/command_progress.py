@@ -35,8 +35,8 @@ def reporting_outcome(session: ShellSession, *, acts: bool) -> Iterator[None]:
             before = StateBeforeChange.now(session.backend)
     yield
     if session.wait and session.backend.live:
-        wait_idle.wait_until_idle(session.backend, partial(_print_unless_failure, session))
-        if before is not None and _report_outcome(session, before) and acts:
+        wait_idle.wait_until_idle(session.backend, partial(print_unless_failure, session))
+        if before is not None and report_outcome(session, before) and acts:
             raise CommandError("the change was applied, but failures occurred: run 'crm status' for details")
     elif before is not None and len(before.data) <= REPORTED_BYTES_MAX:
         with suppress(Failure, CibError):  # the command has succeeded, and this report is optional
@@ -53,10 +53,10 @@ def _report_briefly(session: ShellSession, before: StateBeforeChange) -> None:
         if plans:
             session.info("the cluster is still working: run 'crm status' to see the progress, or use -w to wait for it")
         return
-    _report_outcome(session, before)
+    report_outcome(session, before)
 
 
-def _report_outcome(session: ShellSession, before: StateBeforeChange) -> bool:
+def report_outcome(session: ShellSession, before: StateBeforeChange) -> bool:
     """Print what has happened since `before`, and return whether anything failed."""
     came = outcome(session.backend, before)
     for sentence in (*came.mishaps, *came.unserved):
@@ -66,7 +66,7 @@ def _report_outcome(session: ShellSession, before: StateBeforeChange) -> bool:
     return bool(came.mishaps)
 
 
-def _print_unless_failure(session: ShellSession, told: RestartProgress) -> None:
+def print_unless_failure(session: ShellSession, told: RestartProgress) -> None:
     """Print a progress event. Failures are skipped, because they are reported with the outcome."""
     if not isinstance(told, OperationFailed):
         session.info(told.text)

@@ -15,6 +15,7 @@ from manage.language.word_splitting import Word
 if TYPE_CHECKING:
     from crmsh.levels import (
         agent_commands,
+        configure_apply,
         configure_commit,
         configure_import,
         configure_load_save,
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
 else:
     as_json = on_demand("manage.configuration.as_json")
     agent_commands = on_demand("crmsh.levels.agent_commands")
+    configure_apply = on_demand("crmsh.levels.configure_apply")
     configure_commit = on_demand("crmsh.levels.configure_commit")
     configure_import = on_demand("crmsh.levels.configure_import")
     configure_queries = on_demand("crmsh.levels.configure_queries")
@@ -70,10 +72,13 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     chosen = select(session.copy, terms)
     if session.preference("sort-elements") == "no" and not [t for t in terms if ":" not in t]:
         chosen = as_loaded(in_document_order(session.copy, chosen))
-    if form == "xml":
+    if form == "xml" and not session.json:
         session.out(xml_of(session.copy, chosen))
         return
     obscure = (*session.obscured, *(term.partition(":")[2] for term in terms if term.startswith("obscure:")))
+    if session.json:
+        session.report(as_json.exported(chosen, obscure))
+        return
     if form == "json":
         session.out(as_json.json_of(chosen, obscure))
         return
@@ -181,6 +186,9 @@ LEVEL = Level(
         Command("load", configure_load_save.load, "load [xml] {replace|update|push} {FILE|URL|-}",
                 "load configuration objects from a file", minimum=1, maximum=3,
                 arguments=("replace|update|push|xml", "file", "file"), example="load update site.crm"),
+        Command("apply", configure_apply.apply, "apply [--check] [--wait] [--rollback] [OPTION…] {FILE|URL|-}",
+                "make the configuration equal to a file", minimum=1, arguments=("file",), repeat=True,
+                example="apply --check site.crm"),
         Command("import", configure_import.import_files, "import [NODE=]FILE…",
                 "import a keepalived configuration or cman's cluster.conf", minimum=1, arguments=("file",), repeat=True,
                 changes=True, example="import n1=master.conf n2=backup.conf --dry-run"),

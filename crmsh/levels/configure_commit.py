@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
+
+from cib.values.validation_reports import Report
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import reporting_outcome
 from crmsh.levels.dry_run import run_dry
@@ -22,6 +25,12 @@ if TYPE_CHECKING:
     from crmsh.levels import configure_load_save
 else:
     configure_load_save = on_demand("crmsh.levels.configure_load_save")
+
+
+class Problems(Struct, frozen=True):
+    """The errors and warnings of a configuration."""
+
+    problems: list[Report]
 
 
 def warn_about_parameters(session: ShellSession, line: str) -> None:
@@ -44,21 +53,29 @@ def report_problems(session: ShellSession, since_base: bool = False, copy: Worki
 
     For `since_base`, see `problems`.
     """
-    copy, whole = copy or session.copy, not since_base
-    checks = (whole or session.backend.live or session.interactive) and session.preference("check-frequency") != "never"
-    reports = check_resources(copy, session.backend, whole=whole) if checks else []
-    if session.preference("check-mode") == "relaxed":
-        reports = as_warnings(reports)
-    # Scripts often add the monitor with a second command, and some treat any output as a failure.
-    if checks and (whole or session.interactive or session.err_stream.isatty()):
-        reports += missing_monitors(copy, whole=whole)
-    found = problems(copy, since_base, [each for each in reports if each.code != SHORT_TIMEOUT])
+    asks_agents = not since_base or session.backend.live or session.interactive
+    found = find_problems(session, copy or session.copy, since_base=since_base, asks_agents=asks_agents)
+    if not since_base:
+        session.report(Problems(found))
     for report in found:
         if report.severity == "error":
             session.error(report.sentence())
         else:
             session.warning(report.sentence())
     return any(report.severity == "error" for report in found)
+
+
+def find_problems(session: ShellSession, copy: WorkingCopy, *, since_base: bool, asks_agents: bool) -> list[Report]:
+    """Return a working copy's errors and warnings, according to the session's preferences."""
+    whole = not since_base
+    checks = asks_agents and session.preference("check-frequency") != "never"
+    reports = check_resources(copy, session.backend, whole=whole) if checks else []
+    if session.preference("check-mode") == "relaxed":
+        reports = as_warnings(reports)
+    # Scripts often add the monitor with a second command, and some treat any output as a failure.
+    if checks and (whole or session.interactive or session.err_stream.isatty()):
+        reports += missing_monitors(copy, whole=whole)
+    return problems(copy, since_base, [each for each in reports if each.code != SHORT_TIMEOUT])
 
 
 _PENDING = ": the changes are still pending ('refresh' discards them)"

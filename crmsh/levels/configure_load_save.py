@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from urllib.request import urlopen
 
+from cib.tree.xml import clone
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.shell.editor_temp_files import save_masked, text_to_edit
 from crmsh.shell.external_programs import edit_file
+from ipc.size_limits import DOCUMENT_VARIABLE, limits_here
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.text_files import is_xml, piped, text_of
 from manage.common.tool_error import Failure
-from manage.configuration.load_files import configuration_of, load_xml, parse_text
+from manage.configuration.declared_file import DeclaredFile
+from manage.configuration.from_json import is_json
+from manage.configuration.load_files import configuration_of, load_configuration, load_xml, parse_text
 from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.show import changed_objects, in_document_order, select, xml_of
 from manage.configuration.show import text_of as shown
+from manage.configuration.undeclared_values import UndeclaredValues
 from manage.language.parsed_objects import ConfigurationObject
 from manage.language.typo_warnings import warnings_for_object
 
@@ -32,22 +38,46 @@ def load(session: ShellSession, arguments: list[str]) -> None:
     method = words.pop(0) if words and words[0] in ("replace", "update", "push") else "update"
     if len(words) != 1:
         raise CommandError("usage: load [xml] {replace|update|push} {FILE|URL|-}")
-    data = _read_source(words[0])
+    copy, name = session.copy, words[0]
+    data, before = read_source(name), clone(copy.root)
     if as_xml or is_xml(data):
-        load_xml(session.copy, data, words[0], method)
+        load_xml(copy, data, name, method)
+    elif is_json(text := text_of(data, name)):
+        load_configuration(copy, clone(DeclaredFile(data, name).build(copy.cib).root), method)
     else:
-        _load_text(session, text_of(data, words[0]), words[0], method)
+        _load_text(session, text, name, method)
+    values = UndeclaredValues(before, copy)
+    values.keep_for_load()
     session.print_notices()
+    for state in values.lost:
+        session.warning(f"this load removes or overrides {state.text} (see 'crm help configure apply')")
 
 
-def _read_source(name: str) -> bytes:
+def read_source(name: str) -> bytes:
+    """Return the content of a file, a URL or standard input. Raises Failure or OSError."""
+    limit, path = limits_here().document, name.removeprefix("file://")
+    data: bytes
     if name == "-":
-        return piped(sys.stdin)
-    if name.startswith(("http://", "https://", "ftp://")):
+        data = piped(sys.stdin, limit + 1)
+    elif name.startswith(("http://", "https://", "ftp://")):
         with urlopen(name, timeout=30) as reply:
-            data: bytes = reply.read()
-            return data
-    return read_file(name.removeprefix("file://"))
+            data = reply.read(limit + 1)
+            if len(data) <= limit and getattr(reply, "length", 0):
+                raise CommandError(f"the download of {name} is incomplete")
+    elif os.path.isfile(path) and os.path.getsize(path) > limit:
+        raise _too_large(name, limit)
+    elif os.path.isfile(path) or os.path.isdir(path) or not os.path.exists(path):
+        data = read_file(path)
+    else:
+        with open(path, "rb") as stream:  # A pipe or device has no size.
+            data = stream.read(limit + 1)
+    if len(data) > limit:
+        raise _too_large(name, limit)
+    return data
+
+
+def _too_large(name: str, limit: int) -> CommandError:
+    return CommandError(f"{name} exceeds {limit} bytes; set {DOCUMENT_VARIABLE} to raise the limit")
 
 
 def _load_text(session: ShellSession, text: str, name: str, method: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cib.document import Document
 from cib.patches.diff import compare
 from cib.patches.patch import Patch
 from cib.requests import Request
@@ -32,6 +33,21 @@ def clean_up_failures(backend: Backend, resource: str, node: str = "") -> None:
         backend.client().cleanup(resource, node, limit_ms=max((each.limit_ms for each in under_way), default=0))
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
+
+
+def clean_up_new_start_failures(backend: Backend, earlier: Element) -> None:
+    """Clear the failures that prevent a start and have occurred since the CIB `earlier`. Raises BackendError.
+
+    A failed stop stays, because the resource may still be active.
+    """
+    known = {(each.node, each.key, each.call) for each in read_status(Document(earlier)).failures}
+    status = read_status(backend.parsed())
+    configured = {each.id for top in status.resources for each in top.primitives() if not each.orphaned}
+    blocked = {each.resource for each in status.failures if each.task == "stop"}
+    for each in status.failures:
+        is_new = not each.interval_ms and (each.node, each.key, each.call) not in known
+        if is_new and each.resource not in blocked and {each.resource, base_name(each.resource)} & configured:
+            clean_up_failures(backend, base_name(each.resource), each.node)
 
 
 def _clear_in_file(backend: Backend, cib: Element, resource: str, node: str) -> None:

@@ -22,10 +22,10 @@ def text_of(data: bytes, name: str) -> str:
     return _lines_of(text)
 
 
-def piped(stream: TextIO) -> bytes:
-    """Read a text stream, such as standard input, as undecoded bytes."""
+def piped(stream: TextIO, size: int = -1) -> bytes:
+    """Read a text stream, such as standard input, as undecoded bytes. `size` limits their number."""
     buffer: BinaryIO | None = getattr(stream, "buffer", None)
-    return stream.read().encode(errors="surrogateescape") if buffer is None else buffer.read()
+    return stream.read(size).encode(errors="surrogateescape") if buffer is None else buffer.read(size)
 
 
 def piped_text(stream: TextIO) -> str:

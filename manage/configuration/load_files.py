@@ -18,7 +18,11 @@ from manage.language.parsed_objects import ConfigurationObject
 
 def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace") -> None:
     """Load a CIB into a working copy, updating objects or replacing the whole configuration. Raises Failure."""
-    source = configuration_of(data, name)
+    load_configuration(copy, configuration_of(data, name), method)
+
+
+def load_configuration(copy: WorkingCopy, source: Element, method: str) -> None:
+    """Load a detached `configuration` element in the same way as `load_xml`."""
     if method == "update":
         update_from_xml(copy, source, [])
         return

@@ -47,6 +47,18 @@ def load_objects(
         copy.notices += upgrade_legacy_options(copy.document)
 
 
+def define_objects(
+    copy: WorkingCopy, things: list[ConfigurationObject], remarks: Sequence[tuple[str, ...]], former: dict[str, Element]
+) -> None:
+    """Fill an empty working copy, reusing the nested IDs of the objects in `former`. Raises LanguageError.
+
+    Masked secrets stay masked.
+    """
+    with copy.updating_references(may_add=False), _loading(copy, former, unmasks=False):
+        arrange(copy.document, map(key_of, _put_each(copy, things, remarks)))
+    copy.notices += upgrade_legacy_options(copy.document)
+
+
 def replace_objects(
     copy: WorkingCopy,
     chosen: list[Element],
@@ -92,8 +104,10 @@ def update_from_xml(copy: WorkingCopy, source: Element, shown: list[Element]) ->
 
 
 @contextmanager
-def _loading(copy: WorkingCopy, former: dict[str, Element], exactly: bool = False) -> Iterator[None]:
-    copy.loading = Loading(former, exactly)
+def _loading(
+    copy: WorkingCopy, former: dict[str, Element], exactly: bool = False, unmasks: bool = True
+) -> Iterator[None]:
+    copy.loading = Loading(former, exactly, unmasks)
     try:
         yield
     finally:

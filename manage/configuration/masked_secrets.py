@@ -2,41 +2,89 @@
 
 from __future__ import annotations
 
-from cib.tree.xml import Element, children, descendants, find_by_id, parent_of
+from cib.tree.elements import Tree
+from cib.tree.xml import Element, find_by_id, parent_of, tag_of
+from manage.configuration.sections import RESOURCES, configuration_in, object_id, objects_of
 from manage.language.secret_values import MASK, is_masked, masked_text
 
 
 def unmask(element: Element, *known: Element) -> list[str]:
-    """Replace masked values with the real ones, and return a notice for each.
+    """Replace an object's masked values with the real ones, and return a notice for each.
 
     `known` lists the documents to search for the previous values, in order.
     """
     notices = []
     identifier = element.get("id", "")
-    for pair in descendants(element):
-        name, now = pair.get("name", ""), pair.get("value", "")
-        if pair.tag != "nvpair" or not (now == MASK or (MASK in now and is_masked("", now))):
-            continue
-        before = next((value for root in known if (value := _value(root, identifier, pair)) not in (None, now)), None)
-        # A saved interrupted edit masks only the password. The text around it may have changed.
-        if before is None or (now != MASK and masked_text(before) != now):
+    for pair in _masked_pairs(element):
+        subject = f"{pair.get('name')} of {identifier}"
+        if any(_restore(Tree(element), pair, element, find_by_id(root, identifier)) for root in known):
+            notices.append(f"{subject} was masked in the input and keeps its previous value")
+        else:
             notices.append(
-                f"{name} of {identifier} is set to {MASK}, the placeholder that 'show' prints for secrets: "
+                f"{subject} is set to {MASK}, the placeholder that 'show' prints for secrets: "
                 "replace it with the real value"
             )
-        else:
-            pair.set("value", before)
-            notices.append(f"{name} of {identifier} was masked in the input and keeps its previous value")
     return notices
 
 
-def _value(root: Element, identifier: str, pair: Element) -> str | None:
-    """Return the value of the corresponding nvpair of the object `identifier` in another document, or None."""
-    element, around = find_by_id(root, identifier), parent_of(pair)
-    if element is None or around is None:
-        return None
-    for content in children(element):
-        for other in descendants(content):
-            if content.tag == around.tag and other.tag == "nvpair" and other.get("name") == pair.get("name"):
-                return other.get("value")
-    return None
+def unmask_all(document: Tree, known: Element) -> list[tuple[str, str]]:
+    """Restore all masked values from the configuration `known`. Return the object and name of each that it lacks."""
+    configuration = configuration_in(document.root)
+    if not any(map(_has_mask, configuration.iter("nvpair"))):
+        return []
+    previous = {(each.tag, object_id(each)): each for each in objects_of(known)}
+    return [
+        (object_id(element), pair.get("name", ""))
+        for element in objects_of(configuration)
+        for pair in _masked_pairs(element)
+        if not _restore(document, pair, element, previous.get((element.tag, object_id(element))))
+    ]
+
+
+def _has_mask(pair: Element) -> bool:
+    value = pair.get("value", "")
+    return value == MASK or (MASK in value and is_masked("", value))
+
+
+def _masked_pairs(element: Element) -> list[Element]:
+    """Return an object's masked nvpairs, excluding those of its members."""
+    masked = filter(_has_mask, element.iter("nvpair"))
+    return [pair for pair in masked if next(pair.iterancestors(*RESOURCES), element) is element]
+
+
+def _restore(document: Tree, pair: Element, element: Element, previous: Element | None) -> bool:
+    """Give a masked nvpair its value from the previous version of its object. Return whether there is exactly one."""
+    if previous is None:
+        return False
+    now, place = pair.get("value", ""), _place(pair, element)
+    found = [each for each in previous.iter("nvpair") if _place(each, previous) == place]
+    # An object can have several passwords with one name, such as one for each node or recipient.
+    for identity in (_conditions, _pair_id):
+        if len({each.get("value") for each in found}) > 1:
+            found = [each for each in found if identity(each) == identity(pair)]
+    before = found[0].get("value") if found else None
+    # A saved interrupted edit masks only the password. The text around it may have changed.
+    if before is None or before == now or (now != MASK and masked_text(before) != now):
+        return False
+    document.set_attribute(pair, "value", before)
+    return True
+
+
+def _place(pair: Element, element: Element) -> list[str]:
+    """Return an nvpair's name and the tags between it and its object."""
+    found, parent = [pair.get("name", "")], parent_of(pair)
+    while parent is not None and parent is not element:
+        found.append(tag_of(parent))
+        parent = parent_of(parent)
+    return found
+
+
+def _conditions(pair: Element) -> object:
+    """Return the recipient, operation, score and rule expressions that determine when an nvpair applies."""
+    attribute_set = next(pair.iterancestors())
+    around = (*pair.iterancestors("recipient", "op"), attribute_set, *attribute_set.iter("expression"))
+    return [[each.get(name) for name in ("name", "attribute", "operation", "value", "score")] for each in around]
+
+
+def _pair_id(pair: Element) -> object:
+    return pair.get("id")

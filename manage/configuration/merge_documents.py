@@ -9,9 +9,9 @@ from msgspec import Struct
 from cib.document import Document
 from cib.patches.diff import Touched
 from cib.tree.elements import Tree
-from cib.tree.xml import Element, children, clone, descendants, tag_of, to_canonical, to_line
+from cib.tree.xml import Element, children, clone, descendants, to_canonical, to_line
 from manage.configuration.comments import copy_comments_above
-from manage.configuration.object_sort_order import arrange, keys_of
+from manage.configuration.object_sort_order import arrange, key_of, keys_of
 from manage.configuration.sections import RESOURCES, configuration_in, section_for
 from manage.configuration.three_way_merge import ConflictingEdits, MergeSide, merge_three_way
 from manage.configuration.working_copy import WorkingCopy
@@ -117,7 +117,7 @@ def top_objects(root: Element) -> Objects:
             found["", "fencing-topology", ""] = section
             continue
         for element in children(section):
-            found[tag_of(section), tag_of(element), element.get("id", "")] = element
+            found[key_of(element)] = element
     return found
 
 

@@ -74,6 +74,8 @@ class Loading(Struct):
     """The previous versions of replaced objects, by name. Redefined objects reuse their internal IDs."""
     exactly: bool = False
     """Whether option sets and nodes are replaced by the loaded text instead of merged with it."""
+    unmasks: bool = True
+    """Whether masked secrets are restored. If not, the caller must restore them."""
     open_references: list[OpenReference] = field(default_factory=list)
     """References to objects that may be defined later in the text."""
 
@@ -335,7 +337,8 @@ class WorkingCopy:
         element = build(thing, self._context_without(previous), former)
         if element.tag == "acl_role" and self.uses_legacy_acls:
             to_legacy_acl(element)
-        self.notices += unmask(element, self.root, self.base)
+        if self.loading is None or self.loading.unmasks:
+            self.notices += unmask(element, self.root, self.base)
         if previous is not None and not isinstance(thing, Properties) and not _is_alike(previous, element):
             raise LanguageError(
                 kind_of(element),

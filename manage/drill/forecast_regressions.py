@@ -109,7 +109,7 @@ class NightlyDrill:
         for loss in worse:
             key, was = key_of(loss), earlier.get(key_of(loss))
             cause = self._cause(key, was, before, kept) if before is not None and loss in self._traced else ""
-            answers[key] = replace(answers[key], worse_at=self._now, how=_describe_regression(loss, was), cause=cause)
+            answers[key] = replace(answers[key], worse_at=self._now, how=describe_regression(loss, was), cause=cause)
         told = [(each.title, answers[key_of(each)]) for each in worse]
         about = worse[0].names[0] if worse and worse[0].kind in ("node", "pair") else node
         version = self._document.version
@@ -173,7 +173,7 @@ def _carry_over_regression(now: DrillAnswer, before: DrillAnswer | None) -> Dril
     return replace(now, worse_at=before.worse_at, how=before.how, cause=before.cause)
 
 
-def _describe_regression(loss: Loss, before: DrillAnswer | None) -> str:
+def describe_regression(loss: Loss, before: DrillAnswer | None) -> str:
     """Describe a regression as a phrase that follows `the loss of n1`."""
     now, reasons = answer_of(loss), forecast_output.reasons(loss)
     if down := [each for each in loss.down if before is None or each not in before.down]:

@@ -1,0 +1,156 @@
+"""Replace a configuration with another, stopping the resources that it removes first.
+
+The cluster stops a removed resource without regard to its former constraints, and at the same time as it starts new
+resources. A renamed resource could then run twice, and a file system could be unmounted before its database stops.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from cib.document import Document
+from cib.patches.diff import compare
+from cib.patches.patch import Patch
+from cib.requests import Request, Write
+from cib.tree.xml import Element, without_status
+from cib.values.attribute_names import base_name
+from ipc import exit_codes
+from manage.actions.edit_configuration import ActionError
+from manage.actions.resource_parameters import set_meta_of
+from manage.cib_backend import Backend, BackendError, read_cib
+from manage.configuration.commit import Conflict, commit, rebased
+from manage.configuration.sections import configuration_in
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.service_status import read_status_with_services
+
+ATTEMPTS = 10
+"""How often a change is recomputed because the configuration changed between reading and writing."""
+
+
+class Removals(Struct, frozen=True):
+    """The primitives and bundles that a change removes although they may be active."""
+
+    running: list[str] = []
+    unmanaged: list[str] = []
+    """The resources that the cluster cannot stop, or whose state it does not know."""
+    fence_devices: list[str] = []
+    """The running fence devices. They need no stop, so fencing remains available until the change."""
+
+
+def removals_of(change: WorkingCopy) -> Removals:
+    """Return the possibly active resources that a working copy removes."""
+    before, after = (
+        {each.get("id") for each in root.iter("primitive", "bundle")}
+        for root in (configuration_in(change.base), change.root)
+    )
+    found, gone = Removals(), before - after
+    if not gone or change.base.find("status/node_state") is None:
+        return found
+    status = read_status_with_services(Document(change.base))
+    unknown = {name for each in status.services if each.state == "unknown" for name in each.resources}
+    for top in status.resources:
+        for view in (top, *top.primitives()):
+            name, parts = base_name(view.id), view.primitives()
+            is_active = bool(view.running_on()) or any(each.pending_task == "start" for each in parts)
+            if name not in gone or not (is_active or top.id in unknown):
+                continue
+            if view.agent.startswith("stonith:"):
+                found.fence_devices.append(name)
+            elif top.id in unknown or not all(each.managed for each in parts):
+                found.unmanaged.append(name)
+            else:
+                found.running.append(name)
+    return Removals(*(list(dict.fromkeys(each)) for each in (found.running, found.unmanaged, found.fence_devices)))
+
+
+def reject_unmanaged(removals: Removals) -> None:
+    """Raise ActionError if a change removes resources that the cluster cannot safely stop."""
+    if removals.unmanaged:
+        raise ActionError(
+            exit_codes.ERROR,
+            "cannot remove resources that are unmanaged, in maintenance or in an unknown state: "
+            f"{', '.join(removals.unmanaged)}. Let the cluster manage them again first",
+        )
+
+
+def with_stopped(cib: Element, resources: list[str]) -> WorkingCopy:
+    """Return a working copy in which the resources have the target role Stopped."""
+    copy = WorkingCopy(cib)
+    for name in resources:
+        set_meta_of(copy, name, "target-role", "Stopped")
+    return copy
+
+
+def try_change(backend: Backend, change: WorkingCopy, *, force: bool) -> None:
+    """Raise the BackendError that writing a change would cause, such as missing quorum or permission."""
+    backend.try_writes([Write((_patch(change.base, change.cib),), force)])
+
+
+def switch_configuration(
+    backend: Backend,
+    prepare: Callable[[Element], WorkingCopy | None],
+    await_stop: Callable[[list[str]], None] | None,
+    *,
+    force: bool,
+) -> WorkingCopy | None:
+    """Write the change that `prepare` computes from the current CIB, and return it. Raises Failure or Conflict.
+
+    `prepare` is called again whenever the configuration has changed in the meantime. If `await_stop` is given, removed
+    resources are stopped first, and it must wait for the cluster. A failure restores their target roles.
+    """
+    restart: WorkingCopy | None = None
+    try:
+        for _ in range(ATTEMPTS):
+            current = read_cib(backend)
+            change = prepare(current if restart is None else rebased(restart, current).root)
+            if change is None:
+                return None
+            running = removals_of(change).running if await_stop is not None and backend.live else []
+            if not running:
+                if _write_if_current(backend, current, change.cib, force=force):
+                    restart = None
+                    return change
+            elif restart is not None:
+                raise ActionError(exit_codes.ERROR, f"{', '.join(running)} did not stop: run 'crm status' for details")
+            elif await_stop is not None:
+                try_change(backend, change, force=force)
+                stopped = with_stopped(current, running).cib
+                if _write_if_current(backend, current, stopped, force=force):
+                    restart = WorkingCopy.between(stopped, current)
+                    await_stop(running)
+        raise ActionError(exit_codes.TRY_AGAIN, "other clients keep changing the configuration: try again later")
+    finally:
+        if restart is not None:
+            _restore_target_roles(backend, restart, force=force)
+
+
+def _restore_target_roles(backend: Backend, restart: WorkingCopy, *, force: bool) -> None:
+    try:
+        commit(restart, backend, force)
+    except (Conflict, BackendError) as error:
+        cause = f"another client changed {', '.join(error.objects)}" if isinstance(error, Conflict) else error.text
+        raise ActionError(
+            exit_codes.ERROR,
+            f"the resources that were stopped for removal may still have target-role=Stopped: {cause}. "
+            "Check them with 'crm status'",
+        ) from None
+
+
+def _write_if_current(backend: Backend, current: Element, wanted: Element, *, force: bool) -> bool:
+    """Write the configuration of `wanted` unless the epoch of `current` is outdated. Return whether it was written."""
+    tests = "".join(f"[@{name}='{value}']" for name in ("admin_epoch", "epoch") if (value := current.get(name)))
+    # A query that matches nothing aborts its transaction. Versions in the patch would also reject status updates.
+    guard = Request("query", xpath=f"/cib{tests}", no_children=True)
+    try:
+        backend.apply([guard, _patch(current, wanted)], force)
+    except BackendError as error:
+        if error.rc != exit_codes.NO_SUCH:
+            raise
+        return False
+    return True
+
+
+def _patch(before: Element, after: Element) -> Request:
+    return Request("patch", xml=Patch(changes=compare(without_status(before), without_status(after))).to_xml())

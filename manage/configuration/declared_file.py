@@ -1,0 +1,103 @@
+"""Read a file that declares a whole configuration, in crm syntax, XML or JSON."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from cib.tree.xml import Element, add_element, children, clone, descendants, ids_in, shell_of, tag_of
+from ipc import exit_codes
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.text_files import is_xml, text_of
+from manage.common.tool_error import Failure
+from manage.configuration.from_json import configuration_from_json, is_json, lines_of_ids
+from manage.configuration.load_files import LoadedObject, configuration_of, parse_text
+from manage.configuration.load_objects import define_objects
+from manage.configuration.masked_secrets import unmask_all
+from manage.configuration.object_comparison import significant_ids
+from manage.configuration.sections import REQUIRED_SECTIONS, SECTION_ORDER, configuration_in, object_id, objects_of
+from manage.configuration.working_copy import WorkingCopy, name_of
+from manage.language.parsed_objects import Node
+from manage.language.secret_values import MASK
+from manage.language.typo_warnings import warnings_for_object
+
+
+class DeclaredFile:
+    """A parsed configuration file. Its methods raise Failure with the position of the error."""
+
+    def __init__(self, data: bytes, name: str) -> None:
+        self.name = name
+        self._entries: list[LoadedObject] = []
+        self._configuration: Element | None = None
+        if is_xml(data):
+            self._configuration = configuration_of(data, name)
+            elements = reversed(list(descendants(self._configuration)))
+            self._lines = {object_id(each) or tag_of(each): each.sourceline or 0 for each in elements}
+        elif is_json(text := text_of(data, name)):
+            self._configuration, self._lines = configuration_from_json(text, name), lines_of_ids(text)
+        else:
+            self._entries = parse_text(text, name)
+            self._lines = {name_of(each.thing): each.line for each in reversed(self._entries)}
+        if self._configuration is not None:
+            self._check_structure(self._configuration)
+        if not (self._entries if self._configuration is None else objects_of(self._configuration)):
+            raise self.error("", "the file contains no objects. To empty the configuration, run 'crm configure erase'")
+        self.warnings = [text for each in self._entries for text in warnings_for_object(each.thing)]
+
+    def line_of(self, name: str) -> int:
+        """Return the line that defines an object, or 0 if it is unknown."""
+        return self._lines.get(name, 0) if name else 0
+
+    def error(self, name: str, problem: str) -> Failure:
+        """Return the error for a problem with the object `name`."""
+        line = self.line_of(name)
+        return Failure(exit_codes.ERROR, f"{self.name}{f':{line}' if line else ''}: {problem}")
+
+    def build(self, cib: Element) -> WorkingCopy:
+        """Return a CIB with the file's objects. `cib` supplies node names, generated IDs and masked values."""
+        current, empty = configuration_in(cib), shell_of(cib)
+        if self._configuration is not None:
+            empty.append(clone(self._configuration))
+            declared = WorkingCopy(empty)
+        else:
+            declared = self._build_entries(empty, current)
+        for name, parameter in unmask_all(declared.document, current):
+            raise self.error(
+                name,
+                f"{parameter} of {name} is masked as {MASK}, and the cluster has no previous value for it. Write the "
+                "real value, or omit the parameter and set it with 'crm resource secret'",
+            )
+        return declared
+
+    def _build_entries(self, empty: Element, current: Element) -> WorkingCopy:
+        things = [each.thing for each in self._entries]
+        configuration = add_element(empty, "configuration")
+        sections = {name: add_element(configuration, name) for name in REQUIRED_SECTIONS}
+        former = {object_id(each): each for each in objects_of(current) if each.tag != "node"}
+        significant, listed = significant_ids(current), {each.name for each in things if isinstance(each, Node)}
+        for node in current.iterfind("nodes/node"):
+            if (name := object_id(node)) not in listed:
+                # A fencing topology without targets applies to every node.
+                add_element(sections["nodes"], "node", id=name, uname=name)
+            elif name not in former:
+                # A drill deletes its attribute set, so the file's attributes must not inherit that set's ID.
+                former[name] = shell_of(node)
+                former[name].extend(clone(each) for each in children(node) if ids_in(each) & significant)
+        declared = WorkingCopy(empty)
+        try:
+            define_objects(declared, things, [each.remarks for each in self._entries], former)
+        except LanguageError as error:
+            line = next((each.line for each in self._entries if each.thing is error.about), 0)
+            raise Failure(exit_codes.ERROR, f"{self.name}:{line}: {error}", tuple(error.pointer())) from None
+        return declared
+
+    def _check_structure(self, configuration: Element) -> None:
+        """Reject the errors that a comparison by section and ID would overlook."""
+        sections = Counter(map(tag_of, children(configuration)))
+        for name in (*sections, *REQUIRED_SECTIONS):
+            if name not in SECTION_ORDER:
+                raise self.error(name, f"unknown section <{name}>: expected one of {', '.join(SECTION_ORDER)}")
+            if sections[name] != 1:
+                raise self.error(name, f"expected one section <{name}>, found {sections[name]}")
+        for (_, name), count in Counter((each.tag, each.get("id")) for each in objects_of(configuration)).items():
+            if count > 1 and name:
+                raise self.error(name, f"'{name}' is defined twice")

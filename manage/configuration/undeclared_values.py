@@ -1,0 +1,210 @@
+"""Carry the values that a file does not control from the current configuration into a new one."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import Literal
+
+from msgspec import Struct
+
+from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
+from cib.tree.xml import Element, clone, ids_in, tag_of
+from manage.actions.move_constraints import node_of
+from manage.configuration.attribute_precedence import has_rule
+from manage.configuration.object_comparison import significant_ids
+from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.sections import section_for
+from manage.configuration.value_owners import (
+    PROPERTIES,
+    Holder,
+    OwnedValue,
+    Owner,
+    holders_of,
+    owned_constraints,
+    owned_values,
+)
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import shown
+from manage.language.xml_building import Context
+
+
+class OperatorState(Struct, frozen=True):
+    """A setting that was made in the cluster and not by an applied file."""
+
+    kind: Literal["setting", "secret", "move", "attribute"]
+    """`setting` is maintenance, standby or a target role. `attribute` is a node attribute or custom property."""
+    object: str
+    """The resource or node, or `crm_config` or `rsc_defaults`."""
+    name: str
+    """The name of the attribute or parameter, or the ID of the move or ban constraint."""
+    value: str
+    """The value, or the node of a move or ban."""
+
+    @property
+    def text(self) -> str:
+        """A noun phrase such as `standby=on of n1`."""
+        if self.kind == "secret":
+            return f"the secret {self.name} of {self.object}"
+        if self.kind == "move":
+            return f"the constraint {self.name} of {self.object}"
+        return f"{self.name}={self.value} of {'the cluster' if self.object == PROPERTIES[0] else self.object}"
+
+
+class UndeclaredValues:
+    """Completes the configuration in `new`, which came from a file, with values from the configuration `old`."""
+
+    def __init__(self, old: Element, new: WorkingCopy) -> None:
+        self._old, self._new, self._document = old, new, new.document
+        self._values = list(owned_values(old))
+        self._holders = holders_of(new.root)
+        self.kept: list[OperatorState] = []
+        self.lost: list[OperatorState] = []
+        """The operator state that the new configuration removes or overrides."""
+        self.ignored: list[str] = []
+        """The file's values that were ignored because the cluster maintains them."""
+
+    def keep_for_load(self) -> None:
+        """Restore the cluster's own values where they are missing, and only report lost operator state."""
+        for each, declared in [(each, self._declared(each.holder, each)) for each in self._values]:
+            if each.owner in (Owner.CLUSTER, Owner.AUTOMATIC) and declared is None:
+                self._copy(each, each.holder)
+            elif each.owner in (Owner.OPERATOR, Owner.SECRET) and declared != each.value and not each.is_applied:
+                self._report(self.lost, each)
+        self._keep_constraints(keeps_moves=False)
+
+    def keep_for_apply(self, *, discard: bool) -> None:
+        """Keep the cluster's own values, and all others that the file does not set.
+
+        `discard` drops maintenance, standby, target roles and moves.
+        """
+        undeclared = [each for each in self._values if not each.is_applied or each.owner is Owner.CLUSTER]
+        self._prepare_declared({(each.key, each.value) for each in undeclared})
+        # Decide before copying, so that a copied value is not mistaken for a declared one.
+        for each, holders in [(each, self._destinations(each, discard=discard)) for each in undeclared]:
+            for holder in holders:
+                if holder == each.holder or self._declared(holder, each) != each.value:
+                    self._copy(each, holder)
+                    self._report(self.kept, each, holder)
+        self._keep_constraints(keeps_moves=not discard)
+
+    def _prepare_declared(self, undeclared: set[tuple[tuple[Holder, str, str], str]]) -> None:
+        """Remove the file's copies of cluster state, and mark the values that the file introduces."""
+        of_cluster = {each.key for each in self._values if each.owner is Owner.CLUSTER}
+        for each in list(owned_values(self._new.root)):
+            is_new = (each.key, each.value) not in undeclared
+            # Other programs address the standard cluster options by their usual IDs.
+            is_option = each.holder == PROPERTIES and each.owner is not Owner.UNKNOWN
+            has_fixed_id = is_option or each.pair.get("id") in self._significant
+            if each.owner is Owner.CLUSTER or each.key in of_cluster:
+                self._document.remove(each.pair)
+                self.ignored += [_state_of(each, each.holder).text] if is_new else []
+            elif not has_fixed_id and each.plain_id:
+                self._document.set_attribute(each.pair, "id", each.applied_id if is_new else each.plain_id)
+        for constraint, owner in owned_constraints(self._new.root).items():
+            if owner is Owner.CLUSTER:
+                self._document.remove(constraint)
+
+    def _destinations(self, value: OwnedValue, *, discard: bool) -> list[Holder]:
+        """Return the holders that receive a current value, and report the value if it is lost."""
+        declared = self._declared(value.holder, value)
+        if declared == value.value:
+            return []
+        if declared is not None or (discard and value.owner is Owner.OPERATOR):
+            self._report(self.lost, value)
+            return []
+        kind, name = value.holder
+        found = [value.holder] if value.holder in self._holders or not name else []
+        if kind == "resource" and value.is_neutral:
+            # An earlier `resource start` of a member must not defeat the file's value for its group.
+            return [] if self._is_contradicted(self._nesting.containers(name), value) else found
+        if kind == "resource" and value.owner is Owner.OPERATOR:
+            found += [("resource", each) for each in self._departed_members(value)]
+            if self._is_contradicted((*self._nesting.members(name), *self._nesting.primitives(name)), value):
+                self._report(self.lost, value)
+        if not found:
+            self._report(self.lost, value)
+        return found
+
+    def _departed_members(self, value: OwnedValue) -> list[str]:
+        """Return the primitives that inherited a value from a parent which they leave, for example by its renaming."""
+        parent, found = value.holder[1], []
+        for name in self._old_nesting.primitives(parent):
+            lineage = (*self._nesting.containers(name), name)
+            if name not in self._nesting or parent in lineage:
+                continue
+            has_own = value.name in values_of([self._old_nesting[name]], "meta_attributes")
+            if not has_own and not self._is_contradicted(lineage, value):
+                found.append(name)
+        return found
+
+    def _is_contradicted(self, resources: tuple[str, ...], value: OwnedValue) -> bool:
+        return any(self._declared(("resource", name), value) not in (None, value.value) for name in resources)
+
+    def _declared(self, holder: Holder, value: OwnedValue) -> str | None:
+        """Return the new configuration's unconditional value for the same setting on `holder`."""
+        if holder not in self._holders:
+            return None
+        return values_of([self._holders[holder]], tag_of(value.attribute_set), BOOTSTRAP_OPTIONS).get(value.name)
+
+    def _copy(self, value: OwnedValue, holder: Holder) -> None:
+        """Add a value to a holder. IDs are preserved, because drills and agents find their values by ID."""
+        if not holder[1]:
+            self._holders[holder] = section_for(self._document, "", holder[0])
+        if (element := self._holders.get(holder)) is None:
+            return
+        tag, source, is_own = tag_of(value.attribute_set), value.attribute_set, holder == value.holder
+        set_id = source.get("id", "") if is_own else f"{holder[1]}-{tag}"
+        target = next((each for each in element.iterchildren(tag) if each.get("id") == set_id), None)
+        if target is None or has_rule(target):
+            target = self._document.add(element, tag, {**dict(source.items()), "id": self._free_id(set_id)})
+        pair_id = value.pair.get("id", "") if is_own else f"{set_id}-{value.name}"
+        self._document.add(target, "nvpair", {**dict(value.pair.items()), "id": self._free_id(pair_id)})
+
+    def _keep_constraints(self, *, keeps_moves: bool) -> None:
+        declared = {each.get("id"): each for each in owned_constraints(self._new.root)}
+        for constraint, owner in owned_constraints(self._old).items():
+            name, resource = constraint.get("id", ""), constraint.get("rsc", "")
+            state = [OperatorState("move", resource, name, node_of(constraint))] if owner is Owner.OPERATOR else []
+            if name in declared:
+                self.lost += state if node_of(declared[name]) != node_of(constraint) else []
+            elif resource in self._nesting and (keeps_moves or owner is Owner.CLUSTER):
+                kept = clone(constraint)
+                kept.set("rsc", self._nesting.constraint_target(resource))
+                self._document.insert(section_for(self._document, "rsc_location"), kept)
+                self.kept += state
+            else:
+                self.lost += state
+
+    @staticmethod
+    def _report(states: list[OperatorState], value: OwnedValue, holder: Holder | None = None) -> None:
+        if value.owner not in (Owner.CLUSTER, Owner.AUTOMATIC) and not value.is_neutral:
+            states.append(_state_of(value, holder or value.holder))
+
+    def _free_id(self, wanted: str) -> str:
+        self._ids.given.add(found := self._ids.free_id(wanted))
+        return found
+
+    @cached_property
+    def _ids(self) -> Context:
+        return Context(self._new.root, ids_in(self._new.root).__contains__)
+
+    @cached_property
+    def _significant(self) -> frozenset[str]:
+        return significant_ids(self._new.root)
+
+    @cached_property
+    def _nesting(self) -> Nesting:
+        return Nesting.of(self._new.root)
+
+    @cached_property
+    def _old_nesting(self) -> Nesting:
+        return Nesting.of(self._old)
+
+
+def _state_of(value: OwnedValue, holder: Holder) -> OperatorState:
+    return OperatorState(
+        "secret" if value.owner is Owner.SECRET else "setting" if value.owner is Owner.OPERATOR else "attribute",
+        holder[1] or holder[0],
+        value.name,
+        shown(value.name, value.value),
+    )

@@ -1,0 +1,159 @@
+"""Find the values in a configuration that the cluster, its agents or an operator wrote, rather than a file."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from enum import Enum, auto
+from zlib import crc32
+
+from msgspec import Struct
+
+from cib.catalogue.cluster_options import OPTION_BY_NAME
+from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
+from cib.tree.xml import Element, parent_of, tag_of
+from cib.values.attribute_names import DRILL, LEFT_RUNNING, PROMOTION_SCORE
+from cib.values.other_manager_attribute import OTHER_MANAGER
+from cib.values.scalars import is_false, is_true
+from ipc.access.secret_files import MARK
+from ipc.bundle_mounts import REPLICATION
+from manage.configuration.attribute_precedence import has_rule
+from manage.configuration.sections import RESOURCES, object_id
+from manage.language.secret_values import shown
+
+
+class Owner(Enum):
+    """The usual writer of a value, which determines whether a file can change or remove it."""
+
+    CLUSTER = auto()
+    """Live state of the cluster or an agent. A copy in a file is outdated."""
+    AUTOMATIC = auto()
+    """A value that is filled in automatically, but that a file may set."""
+    OPERATOR = auto()
+    SECRET = auto()
+    UNKNOWN = auto()
+    """A node attribute or custom property, which may be the state of a third-party agent."""
+
+
+Holder = tuple[str, str]
+"""The place of a value: `resource` or `node` with its name, or `crm_config` or `rsc_defaults` with an empty name."""
+PROPERTIES: Holder = ("crm_config", "")
+
+_PROCEDURES = (DRILL, "rolling-restart")
+"""The marks of procedures that put a node in standby and end the standby themselves."""
+_CLUSTER_ATTRIBUTES = (*_PROCEDURES, LEFT_RUNNING, OTHER_MANAGER, "certificate", "pacekeeper-adopts")
+_AGENT_STATE = re.compile(
+    rf"({PROMOTION_SCORE}|rmq-node-attr-|db2hadr_|azure-events|hostName_|hana_\w\w\w_|lpa_\w\w\w_).*"
+    rf"|.*(-data-status|{REPLICATION})"
+)
+"""The permanent attributes of PAF, RabbitMQ, Db2, the Azure agents, SAP HANA, pgsql, MySQL and Redis."""
+_MEASURING_AGENTS, _MEASURED = ("VirtualDomain", "Xen"), ("cpu", "hv_memory", "host_memory")
+_OPERATOR_META = ("target-role", "is-managed", "maintenance")
+_APPLIED = re.compile(r"-applied-[0-9a-f]{8}$")
+
+
+class OwnedValue(Struct, frozen=True):
+    """An unconditional nvpair that a file does not necessarily control."""
+
+    holder: Holder
+    attribute_set: Element
+    pair: Element
+    name: str
+    value: str
+    owner: Owner
+
+    @property
+    def key(self) -> tuple[Holder, str, str]:
+        """The identity of the setting across versions of a configuration."""
+        return self.holder, tag_of(self.attribute_set), self.name
+
+    @property
+    def applied_id(self) -> str:
+        """The nvpair ID which records that `apply` wrote this value.
+
+        The ID includes a checksum, because other tools change a value without changing its ID.
+        """
+        return f"{self.plain_id}-applied-{crc32(shown(self.name, self.value).encode()):08x}"
+
+    @property
+    def plain_id(self) -> str:
+        """The nvpair ID without the suffix of `applied_id`."""
+        return _APPLIED.sub("", self.pair.get("id", ""))
+
+    @property
+    def is_applied(self) -> bool:
+        """Whether the value came from an applied file."""
+        return self.pair.get("id") == self.applied_id
+
+    @property
+    def is_neutral(self) -> bool:
+        """Whether the value only records that an operator resumed normal operation, such as `standby=off`."""
+        if self.owner is not Owner.OPERATOR:
+            return False
+        if self.name == "target-role":
+            return self.value.lower() in ("started", "promoted", "master")
+        return is_true(self.value) if self.name == "is-managed" else is_false(self.value)
+
+
+def holders_of(configuration: Element) -> dict[Holder, Element]:
+    """Return the elements whose attribute sets can contain owned values."""
+    found = {(tag_of(each), ""): each for each in configuration.iterchildren("crm_config", "rsc_defaults")}
+    for each in configuration.iter("node", "template", *RESOURCES):
+        found["node" if each.tag == "node" else "resource", object_id(each)] = each
+    return found
+
+
+def owned_values(configuration: Element) -> Iterator[OwnedValue]:
+    """Yield the values that have an `Owner`. All other values, and all conditional ones, belong to the file."""
+    holders = {element: key for key, element in holders_of(configuration).items()}
+    for attribute_set in configuration.iter(
+        "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"
+    ):
+        element = parent_of(attribute_set)
+        if element is None or element not in holders:
+            continue
+        for pair in attribute_set.iterchildren("nvpair"):
+            name, value = pair.get("name", ""), pair.get("value")
+            if value is None:
+                continue
+            owner = _owner(element, tag_of(attribute_set), name, value)
+            if owner is not None and not has_rule(attribute_set):
+                yield OwnedValue(holders[element], attribute_set, pair, name, value, owner)
+
+
+def _owner(holder: Element, set_tag: str, name: str, value: str) -> Owner | None:
+    if holder.tag in ("crm_config", "node"):
+        if set_tag != "utilization" and (name in _CLUSTER_ATTRIBUTES or _AGENT_STATE.fullmatch(name)):
+            return Owner.CLUSTER
+        return _node_attribute_owner(holder, name) if holder.tag == "node" else _property_owner(name)
+    if set_tag == "meta_attributes":
+        return Owner.OPERATOR if name in _OPERATOR_META else None
+    if set_tag == "utilization":
+        return Owner.AUTOMATIC if holder.get("type") in _MEASURING_AGENTS and name in _MEASURED else None
+    return Owner.SECRET if value == MARK else None
+
+
+def _node_attribute_owner(node: Element, name: str) -> Owner:
+    if name == "standby" and any(pair.get("name") in _PROCEDURES for pair in node.iter("nvpair")):
+        return Owner.CLUSTER
+    return Owner.OPERATOR if name in ("standby", "maintenance") else Owner.UNKNOWN
+
+
+def _property_owner(name: str) -> Owner | None:
+    option = OPTION_BY_NAME.get(CLUSTER_NAMES_OF_3.get(name, name))
+    if option is None:
+        return Owner.UNKNOWN
+    if option.generated or option.private:
+        return Owner.CLUSTER
+    if name == "cluster-name":
+        return Owner.AUTOMATIC
+    return Owner.OPERATOR if name in ("maintenance-mode", "stop-all-resources") else None
+
+
+def owned_constraints(configuration: Element) -> dict[Element, Owner]:
+    """Return the location constraints that a move, a ban or a rolling restart created."""
+    return {
+        each: Owner.CLUSTER if each.get("id", "").startswith("cli-ban-rolling-") else Owner.OPERATOR
+        for each in configuration.iterfind("constraints/rsc_location")
+        if each.get("id", "").startswith(("cli-prefer-", "cli-ban-"))
+    }

@@ -1,0 +1,50 @@
+"""Predict which node failures a cluster would no longer survive after a configuration change."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.document import Document
+from cib.tree.xml import Element, clone
+from manage.drill.failover_forecast import Forecaster
+from manage.drill.failover_simulation import ROUNDS_MAX
+from manage.drill.forecast_inputs import Evidence
+from manage.drill.forecast_regressions import answer_of, describe_regression
+from manage.simulation.status_updates import write_changes
+from pengine.local_timezone import process_zone
+from pengine.scheduler import schedule
+from pengine.simulation.graph_execution import simulate
+from pengine.unpack import unpack_element
+
+
+class NewRisk(Struct, frozen=True):
+    """A node failure that would leave services down only after the change."""
+
+    node: str
+    services: list[str]
+    text: str
+
+
+def settled(cib: Element, now: int) -> Element:
+    """Return a copy of a CIB in which all pending actions have succeeded."""
+    root = clone(cib)
+    for _ in range(ROUNDS_MAX):
+        outcome = schedule(unpack_element(root, process_zone(), as_run=is_of_pacekeeper(root)), now)
+        if not (changes := simulate(outcome.cluster, outcome.graph).changes):
+            break
+        write_changes(root, changes)
+    return root
+
+
+def new_risks(before: Element, after: Element, evidence: Evidence, now: int) -> list[NewRisk]:
+    """Compare the loss of each online node in two settled CIBs. Raises Failure."""
+    old, new = (Forecaster(Document(each), evidence, now) for each in (before, after))
+    found = []
+    for node in new.nodes:
+        loss = new.predict_node_loss(node)
+        earlier = answer_of(old.predict_node_loss(node)) if loss.down and node in old.nodes else None
+        known = frozenset(earlier.down if earlier is not None else ())
+        if services := [each for each in loss.down if each not in known]:
+            found.append(NewRisk(node, services, f"the loss of {node} {describe_regression(loss, earlier)}"))
+    return found
