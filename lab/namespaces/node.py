@@ -314,7 +314,8 @@ class Node:
         """Leave the cluster cleanly with `heartbeat stop`. Also stop Corosync if it is the cluster stack."""
         self.run(["heartbeat", "stop"], timeout=timeout)
         if self.daemon_pids("corosync") and recorded_engine(self.directories().state) == "corosync":
-            self.run([sys.executable, "-Ic", "from heartbeat.corosync import service; service.stop()"], timeout=timeout)
+            stop = "from heartbeat.corosync import service_control; service_control.stop()"
+            self.run([sys.executable, "-Ic", stop], timeout=timeout)
 
     def directories(self) -> NodeDirectories:
         """Return the host paths of the node's directories, for use with the client API."""

@@ -21,7 +21,7 @@ SOURCES = [
     f"/{path.relative_to(ROOT)}" for name in (*PACKAGES.split("|"), "docs") for path in (ROOT / name).rglob("*.py")
 ]
 SOURCES += [f"/{path.name}" for path in ROOT.glob("*.py")]
-OF_A_NODE = ("xml", "history", "journal", "moved", "socket", "lock", "input", "service", "certificate_changed")
+OF_A_NODE = ("xml", "history", "journal", "moved", "socket", "lock", "input", "service", "state", "certificate_changed")
 """How the names of files and events end that a running node has."""
 
 

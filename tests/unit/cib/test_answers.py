@@ -38,7 +38,7 @@ def test_a_minority_does_not_call_refused_what_the_majority_has_carried_out():
     assert has(cluster["n2"], "vip")
     assert cluster.answer("n3", write).rc == exit_codes.TIMEOUT
     assert "no quorum" in cluster.answer("n3", write).text
-    assert cluster.answer("n3", write).text.endswith("is not known")
+    assert "it is not known whether" in cluster.answer("n3", write).text
 
     later = cluster.write("n3", resource("web"))
     cluster.run()

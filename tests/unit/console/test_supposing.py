@@ -20,7 +20,7 @@ NO_DEVICE = WELL.replace('value="n1 n2"/>\n</instance', 'value="n1"/>\n</instanc
         (WELL, "n1", "Yes: all running services would survive, some after failover."),
         (WELL, "n2&step=node+n1+lost", "No: web, job would be down."),
         (SICK, "n1", "Yes: all running services would survive."),
-        (NO_DEVICE, "n2", "Not automatically: no device can fence n2."),
+        (NO_DEVICE, "n2", "Not automatically: no device can fence n2, so failover would need an administrator."),
     ],
 )
 def test_the_loss_of_a_node_is_answered_in_one_sentence(

@@ -108,7 +108,7 @@ def test_an_earlier_version_becomes_the_working_copy(
     cib.write_text(document.to_bytes().decode())
     ran = run(cib, "configure", "checkpoints", "checkpoints 2", "diff", "undo", "checkpoints 9")
     assert "  1  version 0.6" in ran.out
-    assert "then changed: vip" in ran.out
+    assert "the next commit changed: vip" in ran.out
     assert "-\tparams ip=192.0.2.12 \\\n+\tparams ip=192.0.2.10 \\" in ran.out
     assert "version 0.5 is now the working copy" in ran.err
     assert "there is no checkpoint '9'" in ran.err

@@ -90,7 +90,7 @@ def test_the_other_nodes_get_the_same_files_over_ssh(cib: Path, monkeypatch: pyt
     other_machines(cib.parent, cib.parent / "remote", monkeypatch, refusing="beta")
     assert "there is nothing to copy" in run(cib, "cluster remote copy").err
     ran = run(cib, "cluster remote enable", "cluster remote copy")
-    assert ran.out == "alpha: has the same certificates and users\n"
+    assert ran.out == "alpha: has the same certificates and users as this node\n"
     command = f"scp -rp {cib.parent}/remote root@beta:{cib.parent}/"
     assert f"beta: Permission denied; to copy the files manually, run: {command}" in ran.err
     here, there = cib.parent / "remote", cib.parent / "alpha" / "remote"

@@ -53,7 +53,7 @@ def test_device_that_reports_a_live_member_as_off_fails() -> None:
     _, (_, second, third) = check(said, members=("n1", "n2"), pcmk_host_list="n2 n3")
     assert (second.ok, second.text) == (
         False,
-        "it reports that N2 is off although N2 is up, so it would fence the wrong machine",
+        "the fence device reports that N2 is off although N2 is up, so it would fence the wrong machine",
     )
     assert (third.ok, third.text) == (True, "off"), "it is no member"
 
